@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, net::SocketAddr};
 
-use clap::{Args, CommandFactory as _, Parser, Subcommand, builder::NonEmptyStringValueParser};
+use clap::{Args, Parser, Subcommand, builder::NonEmptyStringValueParser};
 use jiff::SignedDuration;
 
 use crate::{
@@ -10,12 +10,6 @@ use crate::{
     controller::fleet::Settings,
     telemetry::Format,
 };
-
-/// The whole command line: [`Arguments`], and the options that this exhaustive type cannot take.
-#[must_use]
-pub fn command() -> clap::Command {
-    Updates::augment_args(Arguments::command())
-}
 
 /// Runs highly available Redis and Valkey replication groups on Kubernetes.
 #[derive(Clone, Debug, Parser)]
@@ -106,6 +100,20 @@ pub struct Run {
     /// Address that serves `/healthz`, `/readyz` and `/metrics`.
     #[arg(long, env = "LISTEN", default_value = "[::]:8080", global = true)]
     pub listen: SocketAddr,
+    /// How many groups may run an automatic update at once; 0 starts no more. Defaults to 1.
+    #[arg(
+        long = "max-concurrent-updates",
+        env = "MAX_CONCURRENT_UPDATES",
+        global = true
+    )]
+    limit: Option<u16>,
+    /// Seconds for which an automatically updated group must stay Ready, and for which a new pod may fail to start. Defaults
+    /// to 300.
+    #[arg(long = "update-settle-seconds", env = "UPDATE_SETTLE_SECONDS", value_parser = clap::value_parser!(u32).range(1..), global = true)]
+    seconds: Option<u32>,
+    /// Server patch releases for automatic updates besides the default images, separated by commas.
+    #[arg(long, env = "PATCH_IMAGES", global = true)]
+    patch_images: Option<String>,
 }
 
 impl Run {
@@ -126,30 +134,8 @@ impl Run {
         });
         names.collect()
     }
-}
 
-// A doc comment here would replace the program's help text.
-#[derive(Args, Clone, Debug, Default)]
-#[doc(hidden)]
-pub struct Updates {
-    /// How many groups may run an automatic update at once; 0 starts no more. Defaults to 1.
-    #[arg(
-        long = "max-concurrent-updates",
-        env = "MAX_CONCURRENT_UPDATES",
-        global = true
-    )]
-    limit: Option<u16>,
-    /// Seconds for which an automatically updated group must stay Ready, and for which a new pod may fail to start. Defaults
-    /// to 300.
-    #[arg(long = "update-settle-seconds", env = "UPDATE_SETTLE_SECONDS", value_parser = clap::value_parser!(u32).range(1..), global = true)]
-    seconds: Option<u32>,
-    /// Server patch releases for automatic updates besides the default images, separated by commas.
-    #[arg(long, env = "PATCH_IMAGES", global = true)]
-    patch_images: Option<String>,
-}
-
-impl Updates {
-    pub(crate) fn settings(&self) -> anyhow::Result<Settings> {
+    pub(crate) fn updates(&self) -> anyhow::Result<Settings> {
         let images = self.patch_images.iter().flat_map(|it| it.split(','));
         let images = images.map(str::trim).filter(|it| !it.is_empty());
         let images = images.map(|name| {
@@ -172,22 +158,23 @@ impl Updates {
 
 #[cfg(test)]
 mod tests {
-    use clap::FromArgMatches as _;
+    use clap::CommandFactory as _;
 
     use super::*;
 
     #[test]
     fn the_arguments_are_consistent() {
-        command().debug_assert();
-        assert_eq!(command().get_about(), Arguments::command().get_about());
+        Arguments::command().debug_assert();
     }
 
     #[test]
     fn patch_images_need_a_full_version() {
         let parse = |list: &str| {
             let words = ["pipeline-operator", "run", "--patch-images", list];
-            let updates = Updates::from_arg_matches(&command().get_matches_from(words));
-            updates.unwrap().settings().map(|it| it.patches)
+            Arguments::parse_from(words)
+                .run
+                .updates()
+                .map(|it| it.patches)
         };
         assert!(parse("").unwrap().is_empty());
         let both = parse("redis:7.2.17, valkey:9.1.2-alpine").unwrap();

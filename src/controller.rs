@@ -35,7 +35,7 @@ use self::{
     snapshot::Snapshot,
 };
 use crate::{
-    api::{FIELD_MANAGER, resource::Pipeline},
+    api::{FIELD_MANAGER, Pipeline},
     kubernetes::{
         cache::NamespacedName,
         store::{Caches, Guarded, Source},
@@ -66,10 +66,6 @@ mod snapshot;
 
 #[doc(inline)]
 pub use pipeline_model::controller::resolve;
-
-// Released paths of the modules that are now part of the Kubernetes layer.
-#[doc(hidden)]
-pub use crate::kubernetes::{backoff, cache, drift, kind as object, ownership, store as caches};
 
 /// How many Pipelines have a whole pass at once.
 const CONCURRENCY: usize = 16;
@@ -237,14 +233,8 @@ impl std::fmt::Debug for Controller {
 }
 
 impl Controller {
-    /// Starts the watches, with nothing in mind.
-    #[must_use]
-    pub fn new(setup: Setup) -> Self {
-        let fleet = Fleet::new(&fleet::Settings::default(), &setup.defaults);
-        Self::in_fleet(setup, Arc::new(fleet))
-    }
-
-    fn in_fleet(setup: Setup, fleet: Arc<Fleet>) -> Self {
+    /// Starts the watches.
+    fn new(setup: Setup, fleet: Arc<Fleet>) -> Self {
         let Setup {
             requests,
             watches: client,
@@ -261,8 +251,8 @@ impl Controller {
             wake: wake.clone(),
             tasks: &watches,
         };
-        let caches = Caches::start(&source, |_| None);
-        fleet.add(caches.full_pipelines.clone());
+        let caches = Caches::watch(&source);
+        fleet.add(caches.pipelines.clone());
         let reporter = Reporter {
             controller: FIELD_MANAGER.into(),
             instance: Some(instance),
@@ -290,12 +280,6 @@ impl Controller {
         }
     }
 
-    /// What tells, while the controller works, whether it [reaches](observe::Observation::is_in_reach) its groups.
-    pub fn reach(&self) -> impl Fn() -> Option<bool> + use<> {
-        let groups = [Arc::clone(&self.context.groups)];
-        move || reaches(&groups)
-    }
-
     /// Works until `stop` is cancelled; running passes are finished then, and no others begun. Work that is dropped may be begun again.
     pub async fn work(&mut self, stop: CancellationToken) {
         let (context, woken) = (&self.context, &mut self.woken);
@@ -309,7 +293,7 @@ impl Controller {
             context.unresponsive_turns.close();
             context.poll_turns.close();
         };
-        driver::run(context, &context.caches.full_pipelines, woken, stopped).await;
+        driver::run(context, &context.caches.pipelines, woken, stopped).await;
     }
 }
 

@@ -12,6 +12,6 @@ pub mod backoff;
 pub mod cache;
 pub(crate) mod client;
 pub mod drift;
-pub(crate) mod event;
+pub mod event;
 pub mod store;
 pub(crate) mod write;

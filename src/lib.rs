@@ -11,9 +11,6 @@ pub use pipeline_model::{api, certificate, redis_client, render};
 #[doc(inline)]
 pub use pipeline_plugin::plugin;
 
-#[macro_use]
-mod literal;
-
 pub mod cli;
 pub mod controller;
 pub mod kubernetes;

@@ -3,16 +3,14 @@
 use std::io::Write as _;
 
 use anyhow::Context as _;
-use clap::FromArgMatches as _;
+use clap::Parser as _;
 use pipeline_operator::{
     api, cli, run,
     telemetry::{self, traces::Traces},
 };
 
 fn main() -> anyhow::Result<()> {
-    let matches = cli::command().get_matches();
-    let arguments = cli::Arguments::from_arg_matches(&matches)?;
-    let updates = cli::Updates::from_arg_matches(&matches)?;
+    let arguments = cli::Arguments::parse();
     match arguments.command.unwrap_or_default() {
         cli::Command::Crd => std::io::stdout()
             .write_all(api::crd::crds_yaml().as_bytes())
@@ -29,7 +27,7 @@ fn main() -> anyhow::Result<()> {
                 .map(|endpoint| Traces::start(&endpoint, &run.pod_name, runtime.handle()))
                 .transpose()?;
             telemetry::init(&log.log_level, log.log_format, traces.as_ref())?;
-            runtime.block_on(run::run_with(run, updates))
+            runtime.block_on(run::run(run))
         }
         cli::Command::Version => writeln!(
             std::io::stdout(),

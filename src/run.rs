@@ -13,7 +13,7 @@ use tokio_util::sync::CancellationToken;
 use tracing::{error, info, warn};
 
 use crate::{
-    cli::{Run, Updates},
+    cli::Run,
     controller::{Setup, fleet::Settings, namespaces::Controllers, resolve::Defaults, router},
     kubernetes,
     leadership::{Leader, LeaseLost, isolation::Isolation},
@@ -44,18 +44,9 @@ enum Ended {
 /// Runs until a signal.
 ///
 /// # Errors
-/// When a namespace name is invalid, the API server cannot be found, or the address for HTTP is taken.
+/// When an argument is invalid, the API server cannot be found, or the address for HTTP is taken.
 pub async fn run(arguments: Run) -> anyhow::Result<()> {
-    Box::pin(run_with(arguments, Updates::default())).await
-}
-
-/// Like [`run`], with the settings of automatic updates.
-///
-/// # Errors
-/// Also when one of those is invalid.
-#[doc(hidden)]
-pub async fn run_with(arguments: Run, updates: Updates) -> anyhow::Result<()> {
-    let (namespaces, updates) = (arguments.namespaces()?, updates.settings()?);
+    let (namespaces, updates) = (arguments.namespaces()?, arguments.updates()?);
     let stop = shutdown::on_signal().context("watching for signals")?;
     allow_all_files();
     let config = Config::infer().await.context("finding the API server")?;

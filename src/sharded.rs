@@ -31,10 +31,7 @@ use self::{
     observation::{Notes, Policies},
 };
 use crate::{
-    api::{
-        label,
-        resource::{Reason, ShardedPipeline},
-    },
+    api::{Reason, ShardedPipeline, label},
     controller::{
         Setup,
         desired_state::encryption::Known,
@@ -203,7 +200,7 @@ impl Controller {
         let (wake, woken) = mpsc::unbounded_channel();
         let (parents, stream) = Cache::<Guarded>::watch_all(api);
         let watch = wake_changed(parents.clone(), stream, wake.clone());
-        caches.full_pipelines.on_change(parent_waker(wake.clone()));
+        caches.pipelines.on_change(parent_waker(wake.clone()));
         caches.secrets.on_change(parent_waker(wake.clone()));
         caches.services.on_change(parent_waker(wake));
         let context = Context {

@@ -45,10 +45,8 @@ pub use machine::{Machine, enter};
 pub use manifest::{Daemon, Manifest};
 pub use name::ClusterName;
 pub(crate) use name::HOST_ADDRESS;
-#[doc(hidden)]
 pub use oom::watch as watch_oom;
 pub use outside::Outside;
-#[doc(hidden)]
 pub use profile::Profile;
 pub use volume::provision;
 
@@ -132,7 +130,6 @@ impl Cluster {
     ///
     /// # Errors
     /// As [`Self::up`].
-    #[doc(hidden)]
     pub async fn up_stock(settings: &Settings) -> Result<Self> {
         Self::start(settings, Profile::Stock, Images::All).await
     }

@@ -19,7 +19,6 @@ use crate::{
 
 mod slowness;
 
-#[doc(hidden)]
 pub use slowness::LateProbes;
 
 /// The table of packet filters that holds a node's cuts, so that healing is removing it.

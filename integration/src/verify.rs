@@ -18,7 +18,6 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 
-#[doc(hidden)]
 pub mod cgroup;
 pub mod clients;
 mod complaints;

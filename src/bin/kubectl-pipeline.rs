@@ -9,7 +9,7 @@ use pipeline_plugin::plugin;
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> ExitCode {
-    match Box::pin(plugin::run_matches(&plugin::command().get_matches())).await {
+    match Box::pin(plugin::run()).await {
         Ok(code) => code,
         Err(error) => {
             // To whom else could a failure to print be told?

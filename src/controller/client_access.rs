@@ -9,7 +9,7 @@ use std::fmt;
 use k8s_openapi::api::core::v1::Secret;
 
 use crate::{
-    api::{access::ClientAccess, condition::Reason, resolved::Auth},
+    api::{Reason, access::ClientAccess, resolved::Auth},
     kubernetes::store::named_secret::Reading,
     render::client,
 };

@@ -14,11 +14,11 @@ use kube::{ResourceExt as _, api::ObjectMeta};
 use super::resolve::warning;
 use crate::{
     api::{
+        Pipeline, PipelineSpec,
         access::ClientAccess,
         defaults::{Fragment, Record},
         label,
         names::{DATA_VOLUME, Names},
-        resource::{Pipeline, PipelineSpec},
     },
     kubernetes::{
         ownership::{Owner, Ownership},
@@ -47,7 +47,7 @@ impl Holders {
         let is_own = |meta: &ObjectMeta| !matches!(owner.ownership(meta), Ownership::Foreign(_));
         let users = caches.secrets.get(namespace, &names.users_secret());
         let stateful_set = caches.stateful_sets.get(namespace, &names.data());
-        let mut claims = caches.full_claims.of_pipeline(namespace, name);
+        let mut claims = caches.claims.of_pipeline(namespace, name);
         claims.retain(|claim| {
             let group = claim.labels().get(label::PIPELINE);
             group.is_some_and(|it| it == name) && claim.metadata.deletion_timestamp.is_none()
@@ -191,10 +191,7 @@ pub(super) fn effective(
         metadata: &mut pipeline.metadata,
         root: "spec",
         spec: &mut pipeline.spec,
-        reported: pipeline
-            .status
-            .as_ref()
-            .and_then(|it| it.added.defaults.as_ref()),
+        reported: pipeline.status.as_ref().and_then(|it| it.defaults.as_ref()),
     };
     let (applied, refusal) = subject.complete(&holders.metadata().collect::<Vec<_>>());
     let objection = refusal.or_else(|| holders.objection(&pipeline));

@@ -17,20 +17,22 @@ use super::{
     client_access::{Login, binding::Bindings, overwritten::PasswordHistory},
     observe::{self, PodFacts, Questions},
     plan::{
-        Requirements, backup, config_file::ConfigFile, credentials::PasswordStatus, maintenance,
-        mode::Activity, sizing, timers,
+        Requirements, backup,
+        config::{config_file::ConfigFile, credentials::PasswordStatus, sizing},
+        maintenance,
+        master::follow::timers,
+        mode::Activity,
     },
-    resolve::{Defaults, lifecycle::keep_pinned_template, resolve_spec},
+    resolve::{Defaults, lifecycle::keep_pinned_template, resolve},
 };
 use crate::{
     api::{
-        self, Durability, ExporterSpec, IssuerRef,
+        self, Durability, ExporterSpec, IssuerRef, Pipeline, PipelineSpec,
         access::ClientAccess,
         directive, discovery,
         label::{self, Component},
         names::Names,
         resolved::Resolved,
-        resource::{Pipeline, PipelineSpec},
         shard::Shard,
     },
     certificate::Authority,
@@ -98,28 +100,7 @@ pub struct InvalidSpec {
 
 impl DesiredState {
     /// Works out what a Pipeline is to be; `kept` are its passwords as they were seen last, `certificates` the same
-    /// of its certificates.
-    ///
-    /// # Errors
-    /// When its spec cannot be followed.
-    pub fn of(
-        pipeline: &api::Pipeline,
-        caches: &Caches,
-        defaults: &Defaults,
-        kept: &mut Option<KnownPasswords>,
-        certificates: &mut encryption::Known,
-    ) -> Result<Self, Box<InvalidSpec>> {
-        Self::at(
-            Timestamp::now(),
-            &caches.full(pipeline),
-            caches,
-            defaults,
-            kept,
-            certificates,
-        )
-    }
-
-    /// Like [`Self::of`]. It reads no clock, so that [`Self::lasts_until`] can look ahead.
+    /// of its certificates. It reads no clock, so that [`Self::lasts_until`] can look ahead.
     #[expect(
         clippy::too_many_lines,
         reason = "builds both outcomes from the same inputs"
@@ -154,7 +135,7 @@ impl DesiredState {
         let has_served = has_served(pipeline, caches, &names);
         let defaults = &group_defaults(defaults, pipeline, caches, owner);
         // What is wrong with `spec.tls` is said also while pods are made without it.
-        let as_written = resolve_spec(pipeline, defaults);
+        let as_written = resolve(pipeline, defaults);
         let pipeline = &encryption.in_pods(pipeline, has_served);
         let service = caches.services.get(namespace, &names.data());
         let routing = Routing::of(service.as_deref(), pipeline);
@@ -512,10 +493,10 @@ fn plain(
         enabled: true,
         ..ExporterSpec::default()
     });
-    let bare = resolve_spec(&plain, defaults);
+    let bare = resolve(&plain, defaults);
     // Admission policies may require these labels, so keep them unless they are what is invalid.
     plain.spec.inherited_metadata = pipeline.spec.inherited_metadata.clone();
-    let mut resolved = resolve_spec(&plain, defaults).or(bare).ok()?;
+    let mut resolved = resolve(&plain, defaults).or(bare).ok()?;
     let of_shard = pipeline.spec.shard.iter().flat_map(|it| it.labels());
     resolved.inherited.labels.extend(of_shard);
     Some(resolved)

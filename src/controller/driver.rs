@@ -26,7 +26,6 @@ use crate::{
         backoff,
         cache::{Cache, NamespacedName},
         event::{self, EventSink},
-        store::retyped,
     },
     metrics::{Metrics, Outcome},
     telemetry::traces::within,
@@ -87,13 +86,12 @@ pub(crate) struct Services<'a> {
 pub(crate) async fn run<R: Reconciler>(
     context: &Arc<R>,
     objects: &Cache<Guarded<R>>,
-    woken: &mut UnboundedReceiverStream<ObjectRef<impl Resource<DynamicType = ()>>>,
+    woken: &mut UnboundedReceiverStream<ObjectRef<Guarded<R>>>,
     stopped: impl Future<Output = ()>,
 ) {
-    let woken = woken.map(|object| {
+    let woken = woken.inspect(|object| {
         let namespace = object.namespace.clone().unwrap_or_default();
         context.note_change(&(namespace, object.name.clone()));
-        retyped(&object)
     });
     let queue = futures::stream::iter(objects.references())
         .chain(woken)

@@ -15,8 +15,8 @@ use super::{
     resolve::Defaults,
 };
 use crate::{
-    api::{image, resource::Pipeline},
-    kubernetes::{cache::Cache, store::FullPipeline},
+    api::{Pipeline, image},
+    kubernetes::{cache::Cache, store::Guarded},
     render::hash,
 };
 
@@ -53,7 +53,7 @@ pub(super) struct Fleet {
 
 #[derive(Debug, Default)]
 struct State {
-    caches: Vec<Cache<FullPipeline>>,
+    caches: Vec<Cache<Guarded>>,
     pacer: Pacer,
     read_at: Option<Instant>,
 }
@@ -76,7 +76,7 @@ impl Fleet {
     }
 
     /// Adds the Pipelines of one namespace, or of all.
-    pub(super) fn add(&self, pipelines: Cache<FullPipeline>) {
+    pub(super) fn add(&self, pipelines: Cache<Guarded>) {
         self.state().caches.push(pipelines);
     }
 

@@ -415,7 +415,7 @@ impl Memory {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::controller::object::Kind;
+    use crate::kubernetes::kind::Kind;
 
     #[test]
     fn kubelets_of_which_nothing_is_heard_are_asked_about_ever_more_seldom() {

@@ -29,7 +29,7 @@ impl Controllers {
             ..setup.clone()
         });
         let pairs = scoped.chain(unscoped).map(|setup| {
-            let pipelines = Controller::in_fleet(setup.clone(), Arc::clone(&fleet));
+            let pipelines = Controller::new(setup.clone(), Arc::clone(&fleet));
             let context = &pipelines.context;
             let sharded = sharded::Controller::new(
                 &setup,
@@ -43,7 +43,7 @@ impl Controllers {
         Self(pipelines, sharded)
     }
 
-    /// Like [`Controller::reach`], over the groups of all namespaces.
+    /// Returns a check of whether the operator [reaches](super::observe::Observation::is_in_reach) the groups of all namespaces.
     pub(crate) fn reach(&self) -> impl Fn() -> Option<bool> + use<> {
         let groups = self.0.iter().map(|it| Arc::clone(&it.context.groups));
         let groups: Vec<Arc<Groups>> = groups.collect();

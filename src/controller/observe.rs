@@ -18,10 +18,9 @@ use tracing::{debug_span, field::Empty};
 
 use crate::{
     api::{
-        self, DUKE_PORT, PipelineStatus, REDIS_PORT,
+        DUKE_PORT, Pipeline, PipelineStatus, REDIS_PORT,
         label::{self, Component},
         names::Names,
-        resource::{AddedStatus, Pipeline},
     },
     kubernetes::{
         kind::{Kind, Object, ObjectId},
@@ -36,7 +35,6 @@ use crate::{
     telemetry::traces::within,
 };
 
-pub use crate::kubernetes::pod::has_ended;
 pub use agent::{Lineage, LineageEnd, PodPasswords};
 pub(crate) use agent::{delay_stop, prepare_switchover};
 pub(crate) use cached::Cached;
@@ -118,8 +116,6 @@ pub struct Observation {
     pub spec_generation: Option<i64>,
     /// The Pipeline's status as it stands.
     pub status: PipelineStatus,
-    /// Its other fields.
-    pub(crate) added: AddedStatus,
     /// The Pipeline's version, which a seeding carries as its precondition.
     pub resource_version: Option<String>,
     /// The owned objects as they stand.
@@ -238,28 +234,6 @@ pub struct Questions {
     pub config_keys: BTreeSet<String>,
     /// Whether the plan needs to know which passwords everybody goes by.
     pub passwords: bool,
-}
-
-/// Observes everything; `reticent` are the processes that are not asked who may log in.
-pub async fn observe(
-    caches: &Caches,
-    pipeline: &api::Pipeline,
-    pool: &Pool,
-    questions: &Questions,
-    reticent: &BTreeSet<String>,
-) -> Observation {
-    let seen = read(caches, &caches.full(pipeline));
-    ask_all(seen, pool, questions, reticent).await
-}
-
-/// Observes only what is needed to follow a switch. Dukes that were not waited for count as not asked.
-pub async fn observe_urgently(
-    caches: &Caches,
-    pipeline: &api::Pipeline,
-    pool: &Pool,
-    questions: &Questions,
-) -> Observation {
-    observe_switch(caches, &caches.full(pipeline), pool, questions).await
 }
 
 /// Adds the replies of all servers, Dukes and movers to what the caches show.

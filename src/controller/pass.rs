@@ -23,19 +23,16 @@ use super::{
     observe::{self, Cached, Observation, Questions, warning},
     pacing,
     plan::{self, Halt, Plan, Requirements},
-    report::{self, EventSink},
+    report,
     snapshot::{Basis, Snapshot},
 };
+use crate::kubernetes::event::EventSink;
 use crate::{
-    api::{
-        Durability,
-        names::Names,
-        resource::{AddedStatus, Pipeline, PipelineSpec},
-    },
+    api::{Durability, Pipeline, PipelineSpec, names::Names},
     kubernetes::{
         cache::NamespacedName,
         request::Api,
-        store::{FullPipeline, Reads},
+        store::{Guarded, Reads},
     },
     redis_client::{Credentials, listen::Targets},
     render::one_pod::Stage,
@@ -71,7 +68,7 @@ pub(super) async fn pass(key: &NamespacedName, context: &Context) -> Result<Acti
                 },
             }
         };
-        let found = context.caches.full_pipelines.get(&key.0, &key.1);
+        let found = context.caches.pipelines.get(&key.0, &key.1);
         let Some(pipeline) = served(found.as_deref())? else {
             return Ok(Action::await_change());
         };
@@ -111,7 +108,7 @@ fn goes_on(pipeline: &ObjectMeta) -> bool {
 }
 
 /// The cached Pipeline; none once its group goes with it.
-pub(super) fn served(found: Option<&FullPipeline>) -> Result<Option<&Pipeline>, Error> {
+pub(super) fn served(found: Option<&Guarded>) -> Result<Option<&Pipeline>, Error> {
     let pipeline = found.map(|it| it.0.as_ref()).transpose();
     let pipeline = pipeline.map_err(|source| Error::Unreadable {
         source: Box::new(source.clone()),
@@ -229,18 +226,18 @@ impl Pass<'_> {
             let mut memory = self.group.memory();
             plan::announce(wanted, &seen, renderer, &mut memory)
         };
-        self.announce(&self.sparing_orphans(plan), seen.added).await
+        self.announce(&self.sparing_orphans(plan)).await
     }
 
     /// Writes the slices and then the labels, and beside them the status: each is right by itself. Slices lead clients to the new
     /// master; labels and events set others to work, who would keep the API server from them.
-    async fn announce(&self, plan: &Plan, added: AddedStatus) -> Result<(), Error> {
+    async fn announce(&self, plan: &Plan) -> Result<(), Error> {
         let executor = self.executor(None);
         // What it learns is forgotten: the pass that follows asks for the same and learns it again.
         let mut memory = self.group.memory().clone();
         let (Execution { errors, .. }, reported) = futures::join!(
             executor.execute(&plan.steps, &mut memory, Instant::now()),
-            self.write_status(&executor, plan, added),
+            self.write_status(&executor, plan),
         );
         reported?;
         self.publish_changes(plan).await;
@@ -305,8 +302,7 @@ impl Pass<'_> {
         if let Some(plan) = plan {
             self.expect_backups(wanted);
             // The status is unchanged. This updates the metrics.
-            self.write_status(&self.executor(None), &plan, seen.added)
-                .await?;
+            self.write_status(&self.executor(None), &plan).await?;
             let action = self.requeue(plan.requeue, questions);
             *self.group.snapshot() = Some(snapshot);
             return Ok(Some(action));
@@ -355,10 +351,9 @@ impl Pass<'_> {
         let request = &mut inputs.desired.wanted.maintenance;
         self.context.fleet.complete(request, self.pipeline);
         let desired = &inputs.desired;
-        let (plan, added, settled) =
-            plan::plan_and_settle(&desired.wanted, seen, desired, &mut self.group.memory());
+        let (plan, settled) = plan::plan(&desired.wanted, seen, desired, &mut self.group.memory());
         self.expect_backups(&desired.wanted);
-        Box::pin(self.carry_out(&plan, added, questions.credentials.as_ref())).await?;
+        Box::pin(self.carry_out(&plan, questions.credentials.as_ref())).await?;
         let action = self.requeue(plan.requeue, &questions);
         let snapshot = settled.and_then(|it| self.snapshot(*inputs, questions, it, seen));
         *self.group.snapshot() = snapshot;
@@ -413,8 +408,7 @@ impl Pass<'_> {
 
     /// Schedules the next poll. A large installation may close an idle group's connections until then.
     fn requeue(&self, planned: Duration, questions: &Questions) -> Action {
-        let stretched =
-            pacing::stretched(planned, self.context.caches.full_pipelines.store().len());
+        let stretched = pacing::stretched(planned, self.context.caches.pipelines.store().len());
         let uses_tls = questions.credentials.iter().any(|it| it.tls.is_some());
         if stretched.is_some_and(|it| pacing::disconnects(it, uses_tls)) {
             self.group.connections.close();
@@ -463,7 +457,7 @@ impl Pass<'_> {
         if let Some(survey) = survey {
             Box::pin(seen.peers.ask(caches, &self.key.0, survey)).await;
         }
-        if plan::credentials::binding::is_pending(wanted, &seen) {
+        if plan::config::credentials::binding::is_pending(wanted, &seen) {
             Box::pin(seen.peers.ask_logins(caches, &self.key.0)).await;
         }
         seen
@@ -522,7 +516,7 @@ impl Pass<'_> {
 
     /// Asks about nodes from which data pods have vanished, if that decides on a seeding.
     async fn ask_kubelets(&self, wanted: &Requirements, mut seen: Observation) -> Observation {
-        let nodes = plan::seeding::nodes_to_ask(wanted, &seen);
+        let nodes = plan::master::seeding::nodes_to_ask(wanted, &seen);
         if nodes.is_empty() {
             return seen;
         }
@@ -561,19 +555,13 @@ impl Pass<'_> {
             let mut memory = self.group.memory();
             self.sparing_orphans(plan::halt(wanted, &seen, renderer, why, &mut memory))
         };
-        let (requeue, added) = (plan.requeue, plan::maintenance::suspended(wanted, &seen));
-        self.carry_out(&plan, added, questions.credentials.as_ref())
+        self.carry_out(&plan, questions.credentials.as_ref())
             .await?;
-        Ok(self.requeue(requeue, questions))
+        Ok(self.requeue(plan.requeue, questions))
     }
 
     /// Applies a plan and reports it.
-    async fn carry_out(
-        &self,
-        plan: &Plan,
-        added: AddedStatus,
-        credentials: Option<&Credentials>,
-    ) -> Result<(), Error> {
+    async fn carry_out(&self, plan: &Plan, credentials: Option<&Credentials>) -> Result<(), Error> {
         if plan.adopts() && !self.is_still_there().await? {
             return Ok(());
         }
@@ -592,7 +580,7 @@ impl Pass<'_> {
         report::publish_steps(&self.event_sink(), &done).await;
         // A seeding has written the status that goes with it. That of a plan which was left would tell of what is not done.
         if !plan.records_seed() && !is_overtaken {
-            self.write_status(&executor, plan, added).await?;
+            self.write_status(&executor, plan).await?;
             self.publish_changes(plan).await;
             for answer in &plan.answers {
                 self.answer(&executor, answer).await?;
@@ -635,7 +623,7 @@ impl Pass<'_> {
     async fn answer(
         &self,
         executor: &Executor<'_>,
-        answer: &plan::order::OrderAnswer,
+        answer: &plan::answer::OrderAnswer,
     ) -> Result<(), Error> {
         report::publish_answer(&self.event_sink(), answer).await;
         executor
@@ -666,12 +654,7 @@ impl Pass<'_> {
         }
     }
 
-    async fn write_status(
-        &self,
-        executor: &Executor<'_>,
-        plan: &Plan,
-        added: AddedStatus,
-    ) -> Result<(), Error> {
+    async fn write_status(&self, executor: &Executor<'_>, plan: &Plan) -> Result<(), Error> {
         let version = self
             .pipeline
             .metadata
@@ -680,21 +663,14 @@ impl Pass<'_> {
             .unwrap_or_default();
         let mut unkept = self.group.memory().unkept.clone();
         let before = self.pipeline.status.clone().unwrap_or_default();
-        let written =
-            report::write_whole_status(executor, &before, version, plan, added, &mut unkept);
+        let written = report::write_status(executor, &before, version, plan, &mut unkept);
         let written = Box::pin(written).await;
         self.group.memory().unkept = unkept;
         written.map_err(|source| Error::Report { source })
     }
 
     async fn publish_changes(&self, plan: &Plan) {
-        let before = self
-            .pipeline
-            .status
-            .clone()
-            .unwrap_or_default()
-            .base
-            .migrated();
+        let before = self.pipeline.status.clone().unwrap_or_default().migrated();
         report::publish_changes(&self.event_sink(), &before, &plan.status).await;
     }
 }

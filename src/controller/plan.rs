@@ -6,15 +6,28 @@
 use std::{collections::BTreeMap, convert::Infallible, time::Duration};
 
 use self::{
-    config::{Config, config_file::ConfigFile, credentials::PasswordStatus, tls::Wish},
-    master::{Master, roles::Endpoints},
+    answer::OrderAnswer,
+    config::{
+        Config,
+        config_file::{self, ConfigFile},
+        credentials::{self, PasswordStatus},
+        settings, sizing,
+        tls::Wish,
+    },
+    master::{
+        Master,
+        follow::timers,
+        membership,
+        roles::{self, Endpoints},
+        seeding,
+    },
     mode::Change,
     objects::{external, renewal, writes::Writes},
-    order::OrderAnswer,
     pods::{
+        disruption,
         growth::{self, Growth},
         hibernation::Hibernation,
-        retained,
+        retained, scale,
     },
     selection::Selection,
     situation::Situation,
@@ -22,19 +35,8 @@ use self::{
     step::{Action, Step},
     update::{Candidate, Update},
 };
-pub use self::{
-    config::{config_file, credentials, settings},
-    halt::halt,
-    master::{membership, roles, seeding},
-    mode::Halt,
-    pods::{disruption, roll, scale},
-};
-pub(crate) use self::{
-    config::{sizing, tls},
-    master::follow::timers,
-    one_pod::OnePod,
-    settled::Settled,
-};
+pub use self::{halt::halt, mode::Halt};
+pub(crate) use self::{one_pod::OnePod, settled::Settled};
 use super::{
     client_access::{
         Decision, binding::Bindings, overwritten::PasswordHistory, user::UserDecision,
@@ -43,7 +45,7 @@ use super::{
     observe::Observation,
 };
 use crate::{
-    api::{Durability, Phase, PipelineStatus, names::Names, resource::AddedStatus},
+    api::{Durability, Phase, PipelineStatus, names::Names},
     kubernetes::kind::Object,
     render::{
         ApplicationUser, binding::user::UserLogin, server_config::Files, tls::Bundle,
@@ -51,17 +53,17 @@ use crate::{
     },
 };
 
-mod answer;
+pub mod answer;
 pub(crate) mod backup;
-mod config;
+pub mod config;
 mod halt;
 pub(crate) mod maintenance;
-mod master;
+pub mod master;
 pub(crate) mod mode;
 pub mod objects;
 mod one_pod;
 pub mod order;
-mod pods;
+pub mod pods;
 pub(crate) mod remedy;
 pub(crate) mod route;
 mod selection;
@@ -261,11 +263,8 @@ impl Plan {
     }
 
     /// Whether it changes nothing, not even the status.
-    fn is_idle(&self, added: &AddedStatus, seen: &Observation, memory: &Memory) -> bool {
-        self.steps.is_empty()
-            && self.answers.is_empty()
-            && self.status == seen.status
-            && !is_due(added, seen, memory)
+    fn is_idle(&self, seen: &Observation, memory: &Memory) -> bool {
+        self.steps.is_empty() && self.answers.is_empty() && !is_due(&self.status, seen, memory)
     }
 
     /// Whether it takes back an object that has lost its owner.
@@ -275,27 +274,16 @@ impl Plan {
     }
 }
 
-/// Makes the whole plan.
-#[must_use]
-pub fn plan(
+/// Makes the whole plan. If that changes nothing, it also returns what [`replan`] needs.
+pub(crate) fn plan(
     wanted: &Requirements,
     seen: &Observation,
     renderer: &impl Render,
     memory: &mut Memory,
-) -> Plan {
-    plan_objects(wanted, seen, renderer, memory).0
-}
-
-/// Like [`plan`], with the status fields that [`Plan`] cannot gain. If the plan changes nothing, it also returns what [`replan`] needs.
-pub(crate) fn plan_and_settle(
-    wanted: &Requirements,
-    seen: &Observation,
-    renderer: &impl Render,
-    memory: &mut Memory,
-) -> (Plan, AddedStatus, Option<Settled>) {
-    let (plan, added, settled) = plan_objects(wanted, seen, renderer, memory);
-    let is_idle = plan.is_idle(&added, seen, memory);
-    (plan, added, settled.filter(|_| is_idle))
+) -> (Plan, Option<Settled>) {
+    let (plan, settled) = plan_objects(wanted, seen, renderer, memory);
+    let is_idle = plan.is_idle(seen, memory);
+    (plan, settled.filter(|_| is_idle))
 }
 
 /// The plan, and whether it found the objects up to date.
@@ -304,9 +292,9 @@ fn plan_objects(
     seen: &Observation,
     renderer: &impl Render,
     memory: &mut Memory,
-) -> (Plan, AddedStatus, Option<Settled>) {
+) -> (Plan, Option<Settled>) {
     let mut settled = None;
-    let Ok((plan, added)) = stages(
+    let Ok(plan) = stages(
         wanted,
         seen,
         memory,
@@ -317,7 +305,7 @@ fn plan_objects(
             Ok::<_, Infallible>(writes)
         },
     );
-    (plan, added, settled)
+    (plan, settled)
 }
 
 /// What [`plan`] would return, if that changes nothing. It renders nothing, and `seen` needs only the [outline](Settled::outline).
@@ -332,9 +320,7 @@ pub(crate) fn replan(
     let plan = stages(wanted, seen, &mut draft, |now, selection, _, input, _| {
         settled.writes(now, &input, selection.size).ok_or(())
     });
-    let (plan, _) = plan
-        .ok()
-        .filter(|(it, added)| it.is_idle(added, seen, &draft))?;
+    let plan = plan.ok().filter(|it| it.is_idle(seen, &draft))?;
     *memory = draft;
     Some(plan)
 }
@@ -351,7 +337,7 @@ fn stages<E>(
         RenderInput,
         &mut Memory,
     ) -> Result<Writes, E>,
-) -> Result<(Plan, AddedStatus), E> {
+) -> Result<Plan, E> {
     memory.admissions.forget_unused();
     // Mode
     let selection = Selection::of(wanted, seen, memory);
@@ -398,7 +384,8 @@ fn stages<E>(
     };
     memory.exhaustion.update(now.seen);
     let mut status = status::status(now, &decisions, memory);
-    let added = added_status(now, &config, &writes, &growth, &mut status);
+    status.maintenance = maintenance::plan(now, !writes.behind.is_empty(), &growth, &mut status);
+    remedy::adapt(now.wanted, &mut status);
     status::failover::remember(now, memory);
 
     // Steps: what routes clients comes first.
@@ -422,16 +409,15 @@ fn stages<E>(
     steps.extend(update::reschedule_duke(now, memory, steps.is_empty()));
     steps.extend(growth.steps);
     check(now, &steps);
-    let pause = requeue(now, &steps, &status, &added, memory);
+    let pause = requeue(now, &steps, &status, memory);
     let answers = [master.order.answer(), switched, config.rotation.answer()];
-    let plan = Plan {
+    Ok(Plan {
         steps,
         status,
         figures: Some(Figures::reported(now)),
         requeue: master.follow.pause(now, pause),
         answers: answers.into_iter().flatten().collect(),
-    };
-    Ok((plan, added))
+    })
 }
 
 /// Marks and deletes the PVCs that no pod uses any more.
@@ -442,28 +428,10 @@ fn claim_steps(now: &Situation<'_>) -> Vec<Step> {
     steps
 }
 
-/// Plans the added status fields, sets the condition `Maintained`, and then adapts the messages.
-fn added_status(
-    now: &Situation<'_>,
-    config: &Config,
-    writes: &Writes,
-    growth: &Growth,
-    status: &mut PipelineStatus,
-) -> AddedStatus {
-    let maintenance = maintenance::plan(now, !writes.behind.is_empty(), growth, status);
-    remedy::adapt(now.wanted, status);
-    AddedStatus {
-        maintenance,
-        discovery: config.hostnames.record.clone(),
-        defaults: now.wanted.defaults.clone(),
-        unknown: now.seen.added.unknown.clone(),
-    }
-}
-
-/// Whether a write would change the added status fields. An older CRD may prune them.
-fn is_due(added: &AddedStatus, seen: &Observation, memory: &Memory) -> bool {
+/// Whether a write would change the stored status. An older CRD may prune fields.
+fn is_due(status: &PipelineStatus, seen: &Observation, memory: &Memory) -> bool {
     let mut unkept = memory.unkept.iter();
-    *added != seen.added && !unkept.any(|it| it.repeats_added(&seen.added, added))
+    *status != seen.status && !unkept.any(|it| it.is_futile(&seen.status, status))
 }
 
 fn plan_growth(
@@ -531,7 +499,6 @@ fn requeue(
     now: &Situation<'_>,
     steps: &[Step],
     status: &PipelineStatus,
-    added: &AddedStatus,
     memory: &Memory,
 ) -> Duration {
     let mut recorded = status.data_nodes.iter();
@@ -543,8 +510,10 @@ fn requeue(
         Some(Phase::Hibernating) => false,
         _ => !is_waiting && phase::is_at_rest(status),
     };
-    // The next reconcile acts on what the added fields record, and a status write does not trigger one.
-    if steps.is_empty() && is_at_rest && !is_due(added, now.seen, memory) {
+    // The next reconcile acts on recorded decisions, and a status write does not trigger one.
+    let has_decided =
+        !status.has_decisions_of(&now.seen.status) && is_due(status, now.seen, memory);
+    if steps.is_empty() && is_at_rest && !has_decided {
         LATER
     } else {
         shard::pause(steps, SOON)

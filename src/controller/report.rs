@@ -8,20 +8,15 @@ use tracing::{debug, info, warn};
 use super::{
     apply::{Error, Executor},
     memory::Unkept,
-    plan::{Plan, order::OrderAnswer, step::Step},
+    plan::{Plan, answer::OrderAnswer, step::Step},
 };
 use crate::{
-    api::{
-        PipelineStatus,
-        resource::{AddedStatus, Status},
-    },
-    kubernetes::event::{publish, send},
+    api::PipelineStatus,
+    kubernetes::event::{EventSink, publish, send},
 };
 
 mod backup;
 pub mod event;
-
-pub use crate::kubernetes::event::EventSink;
 
 /// Writes the status, if it differs from the one `before`, and shows it in the metrics.
 ///
@@ -29,27 +24,12 @@ pub use crate::kubernetes::event::EventSink;
 /// When the API server refuses the status.
 pub async fn write_status(
     executor: &Executor<'_>,
-    before: Option<&PipelineStatus>,
+    before: &PipelineStatus,
     resource_version: &str,
     plan: &Plan,
     unkept: &mut Option<Box<Unkept>>,
 ) -> Result<(), Error> {
-    let before = executor.with_stored_fields(before.cloned().unwrap_or_default());
-    let added = before.added.clone();
-    write_whole_status(executor, &before, resource_version, plan, added, unkept).await
-}
-
-/// Like [`write_status`], with the planned values of the added fields.
-pub(super) async fn write_whole_status(
-    executor: &Executor<'_>,
-    before: &Status,
-    resource_version: &str,
-    plan: &Plan,
-    added: AddedStatus,
-    unkept: &mut Option<Box<Unkept>>,
-) -> Result<(), Error> {
-    let base = plan.status.with_deprecated_fields();
-    let after = &Status { base, added };
+    let after = &plan.status.with_deprecated_fields();
     if !after.waiting_for.is_empty() {
         debug!(
             waiting = after.waiting_for.join("; "),
@@ -61,7 +41,7 @@ pub(super) async fn write_whole_status(
         .is_some_and(|known| known.is_repeated(before, after));
     if after != before && !is_futile {
         let written = executor
-            .write_whole_status("WriteStatus", after.clone(), resource_version)
+            .write_status("WriteStatus", after, resource_version)
             .await?;
         let found = Unkept::of(after, written.status.unwrap_or_default());
         if found.is_some() && unkept.is_none() {
@@ -72,7 +52,7 @@ pub(super) async fn write_whole_status(
     let (namespace, name) = (executor.namespace, executor.name);
     executor.metrics.show(namespace, name, after, plan.figures);
     // A first master is no change, nor is the same pod at another address.
-    let [former, present] = [before, after].map(|it| event::last_pod(it));
+    let [former, present] = [before, after].map(event::last_pod);
     if event::has_new_master(before, after) && !former.is_empty() && former != present {
         executor.metrics.master_changed(namespace, name);
     }
@@ -109,9 +89,4 @@ pub async fn publish_steps(sink: &EventSink<'_>, steps: &[&Step]) {
 /// Says how a human's order was answered.
 pub async fn publish_answer(sink: &EventSink<'_>, answer: &OrderAnswer) {
     send(sink.recorder, &event::of_answer(answer), &sink.subject).await;
-}
-
-/// Says that a Pipeline is left alone, since this operator cannot read it.
-pub async fn publish_unreadable(sink: &EventSink<'_>, error: &impl std::fmt::Display) {
-    publish(sink, event::of_unreadable(&error.to_string())).await;
 }

@@ -33,10 +33,11 @@ use super::{
         route::{self, Route},
         situation::Situation,
     },
-    report::{self, EventSink},
+    report,
 };
+use crate::kubernetes::event::EventSink;
 use crate::{
-    api::{label, resource::Pipeline},
+    api::{Pipeline, label},
     kubernetes::{cache::NamespacedName, error::is_conflict, ownership::Owner, write::Writer},
     metrics::Metrics,
 };
@@ -67,22 +68,17 @@ pub(crate) async fn run(setup: &Setup, namespaces: &BTreeSet<String>) {
     let unscoped = namespaces.is_empty().then(|| setup.namespace.clone());
     let scopes = namespaces.iter().cloned().map(Some).chain(unscoped);
     let routers = scopes.map(|namespace| async move {
-        let mut controller = Controller::new(Setup {
+        let setup = Setup {
             namespace,
             // Only the leader exports reconcile metrics.
             metrics: Arc::new(Metrics::new()),
             ..setup.clone()
-        });
+        };
+        let mut controller = Controller::new(setup, Arc::default());
         let router = Arc::new(Router(Arc::clone(&controller.context)));
         let caches = &router.0.caches;
         caches.ready().await;
-        driver::run(
-            &router,
-            &caches.full_pipelines,
-            &mut controller.woken,
-            pending(),
-        )
-        .await;
+        driver::run(&router, &caches.pipelines, &mut controller.woken, pending()).await;
     });
     join_all(routers).await;
     pending::<()>().await;
@@ -147,7 +143,7 @@ async fn check(
     context: &Context,
     group: &Group,
 ) -> Result<Option<Duration>, Error> {
-    let found = context.caches.full_pipelines.get(&key.0, &key.1);
+    let found = context.caches.pipelines.get(&key.0, &key.1);
     let Some(pipeline) = served(found.as_deref())? else {
         return Ok(None);
     };
@@ -251,7 +247,7 @@ pub(super) async fn write(
         recorder: &context.recorder,
         subject: pipeline.object_ref(&()),
     };
-    let before = pipeline.status.clone().unwrap_or_default().base.migrated();
+    let before = pipeline.status.clone().unwrap_or_default().migrated();
     report::publish_changes(&sink, &before, &route.status).await;
     routed.map_err(|source| apply::Error::Api {
         step: "Route",

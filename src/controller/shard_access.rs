@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use k8s_openapi::api::core::v1::Secret;
 
 use crate::{
-    api::{access::ClientAccess, resource::Pipeline, shard},
+    api::{Pipeline, access::ClientAccess, shard},
     kubernetes::store::Caches,
     redis_client::{Credentials, Tls},
     render::{

@@ -13,7 +13,7 @@ use super::{
     plan::{Requirements, Settled},
 };
 use crate::{
-    api::resource::Pipeline,
+    api::Pipeline,
     kubernetes::store::{Caches, Reads},
 };
 

@@ -28,7 +28,6 @@ use crate::{
     redis_client::listen::Listeners,
 };
 
-mod added_fields;
 pub(super) mod api;
 mod auth;
 mod backup;
@@ -47,6 +46,7 @@ mod slices;
 mod tls;
 mod traces;
 mod turns;
+mod unknown_fields;
 mod upgrade;
 mod zones;
 

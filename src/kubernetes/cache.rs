@@ -13,7 +13,7 @@ use std::{
 
 use futures::{Stream, StreamExt as _};
 use kube::{
-    Api, Resource, ResourceExt as _,
+    Resource, ResourceExt as _,
     core::{ObjectMeta, Status},
     runtime::{
         WatchStreamExt as _,
@@ -33,7 +33,6 @@ use super::{decode::Decode, request};
 use crate::api::label;
 
 mod index;
-mod mirror;
 pub(super) mod reads;
 
 /// Namespace and name.
@@ -126,25 +125,7 @@ impl<K> Cache<K>
 where
     K: Resource<DynamicType = ()> + Clone + Debug + DeserializeOwned + Send + Sync + 'static,
 {
-    /// A cache and the stream that fills it; the stream must be polled for ever.
-    pub fn watch(
-        api: Api<K>,
-        config: watcher::Config,
-    ) -> (Self, impl Stream<Item = Change<K>> + Send) {
-        Self::watch_some(api, config, Some)
-    }
-
-    /// A cache of what `keep` leaves of the objects that are watched.
-    pub fn watch_some(
-        api: Api<K>,
-        config: watcher::Config,
-        keep: fn(K) -> Option<K>,
-    ) -> (Self, impl Stream<Item = Change<K>> + Send) {
-        let events = watcher(api, paged(config)).boxed();
-        Self::start(events, keep, Self::empty(None, by_label))
-    }
-
-    /// Like [`Self::watch`] of all objects, with the kind's shared decoder.
+    /// A cache of all objects, and the stream that fills it. The stream must be polled for ever.
     pub(crate) fn watch_all(api: request::Api<K>) -> (Self, impl Stream<Item = Change<K>> + Send)
     where
         K: Decode,
@@ -153,7 +134,7 @@ where
         Self::start(events, Some, Self::empty(None, by_label))
     }
 
-    /// Like [`Self::watch_some`], stored compactly and indexed by Pipeline.
+    /// The same for what `keep` leaves of the selected objects, stored compactly and indexed by Pipeline.
     pub(super) fn watch_indexed(
         api: request::Api<K>,
         config: watcher::Config,
@@ -588,8 +569,8 @@ mod tests {
     #[tokio::test]
     async fn a_kind_that_may_not_be_listed_is_not_waited_for() {
         let (service, mut handle) = tower_test::mock::pair::<Request<Body>, Response<Body>>();
-        let api = Api::<ConfigMap>::all(Client::new(service, "tea"));
-        let (cache, stream) = Cache::watch(api, watcher::Config::default());
+        let api = request::Api::<ConfigMap>::all(Client::new(service, "tea"));
+        let (cache, stream) = Cache::watch_all(api);
         tokio::spawn(stream.for_each(|_| std::future::ready(())));
         let (_, respond) = handle.next_request().await.unwrap();
         let status = Status::failure("no right", "Forbidden").with_code(403);

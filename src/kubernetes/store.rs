@@ -11,7 +11,7 @@ use k8s_openapi::NamespaceResourceScope;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use kube::{
     Client, Resource,
-    core::{DeserializeGuard, ObjectMeta, PartialObjectMeta},
+    core::{DeserializeGuard, ObjectMeta},
     runtime::{
         reflector::{ObjectRef, store::WriterDropped},
         watcher,
@@ -30,25 +30,19 @@ use super::{
     },
     decode::Decode,
     kind::{Kind, Object, ObjectId, Owned},
-    ownership::{Owner, Ownership},
     request::Api,
 };
 use crate::api::{
-    self,
+    Pipeline, PipelineSpec,
     label::{DEFAULTS, GROWN_MEMORY, SUPERSEDED},
-    resource::{Pipeline, PipelineSpec},
     sharded::SLOT_MAP,
 };
 
 pub mod named_secret;
-mod released;
 pub mod terminated_pods;
 
 /// A Pipeline that may not be readable.
-pub type Guarded = DeserializeGuard<api::Pipeline>;
-
-/// The same with the fields that the released type lacks.
-pub(crate) type FullPipeline = DeserializeGuard<Pipeline>;
+pub type Guarded = DeserializeGuard<Pipeline>;
 
 /// Selects what we own. Of other Secrets only those are watched that a spec names.
 const OWNED: &str = "app.kubernetes.io/managed-by=pipeline-operator";
@@ -56,9 +50,6 @@ const OWNED: &str = "app.kubernetes.io/managed-by=pipeline-operator";
 /// What the names of all volume claims of data pods have in them: `<template>-pipeline-<NAME>-<N>`.
 /// Their labels say nothing: a StatefulSet sets none on a claim that exists, such as a restored one.
 const CLAIMS: &str = "-pipeline-";
-
-/// The metadata of a PVC.
-pub type Claim = PartialObjectMeta<PersistentVolumeClaim>;
 
 /// What was read from the caches.
 pub(crate) struct Reads {
@@ -73,14 +64,10 @@ macro_rules! caches {
         pub struct Caches {
             /// The Pipelines themselves.
             pub pipelines: Cache<Guarded>,
-            /// The same Pipelines with all their fields. The operator fills and reads only this cache.
-            pub(crate) full_pipelines: Cache<FullPipeline>,
             /// Data pods and Dukes.
             pub pods: Cache<Pod>,
             /// The data pods' volume claims, which outlive Pipelines.
-            pub claims: Cache<Claim>,
-            /// The same claims with their spec and status.
-            pub(crate) full_claims: Cache<PersistentVolumeClaim>,
+            pub claims: Cache<PersistentVolumeClaim>,
             /// Data pods whose end a kubelet has confirmed.
             pub ended: TerminatedPods,
             /// Secrets of the users, which specs name.
@@ -89,18 +76,15 @@ macro_rules! caches {
         }
 
         impl Caches {
-            /// Starts all watches. [`Self::pipelines`] gets what `release` returns.
-            pub(crate) fn start(source: &Source<'_>, release: fn(&FullPipeline) -> Option<Guarded>) -> Self {
-                let ((pipelines, released), ended) = (source.pipelines(release), TerminatedPods::default());
-                let (full_claims, claims) = source.claims(&pipelines);
+            /// Starts all watches.
+            pub(crate) fn watch(source: &Source<'_>) -> Self {
+                let (pipelines, ended) = (source.pipelines(), TerminatedPods::default());
                 Self {
                     pods: source.pods(&pipelines, &ended),
-                    claims,
-                    full_claims,
+                    claims: source.claims(&pipelines),
                     named_secrets: NamedSecrets::new(source.client.clone(), source.wake.clone()),
                     $($field: OwnedCache::start(source, &pipelines),)*
-                    pipelines: released,
-                    full_pipelines: pipelines,
+                    pipelines,
                     ended,
                 }
             }
@@ -114,11 +98,9 @@ macro_rules! caches {
                 }
                 let (wake, _) = tokio::sync::mpsc::unbounded_channel();
                 Self {
-                    pipelines: Cache::of(Vec::new()),
-                    full_pipelines: Cache::of(decoded(&list("pipeline"))),
+                    pipelines: Cache::of(decoded(&list("pipeline"))),
                     pods: Cache::indexed(decoded(&list("pods"))),
-                    claims: Cache::of(Vec::new()),
-                    full_claims: Cache::indexed(decoded(&list("persistentvolumeclaims"))),
+                    claims: Cache::indexed(decoded(&list("persistentvolumeclaims"))),
                     ended: TerminatedPods::default(),
                     named_secrets: NamedSecrets::new(client, wake),
                     $($field: {
@@ -145,11 +127,9 @@ macro_rules! caches {
             pub(crate) fn record<T>(&self, read: impl FnOnce(&Self) -> T) -> (T, Reads) {
                 let (objects, named_secrets) = (Log::on(), Log::on());
                 let result = read(&Self {
-                    pipelines: self.pipelines.clone(),
-                    full_pipelines: self.full_pipelines.recording(&objects),
+                    pipelines: self.pipelines.recording(&objects),
                     pods: self.pods.recording(&objects),
                     claims: self.claims.recording(&objects),
-                    full_claims: self.full_claims.recording(&objects),
                     ended: self.ended.clone(),
                     named_secrets: self.named_secrets.recording(&named_secrets),
                     $($field: self.$field.recording(&objects),)*
@@ -163,11 +143,10 @@ macro_rules! caches {
 
             /// Whether all the reads would return the same now.
             pub(crate) fn is_unchanged(&self, reads: &Reads) -> bool {
-                let Self { pipelines: _, full_pipelines, pods, claims, full_claims, ended: _, named_secrets, $($field,)* } = self;
-                full_pipelines.is_unchanged(&reads.objects)
+                let Self { pipelines, pods, claims, ended: _, named_secrets, $($field,)* } = self;
+                pipelines.is_unchanged(&reads.objects)
                     && pods.is_unchanged(&reads.objects)
                     && claims.is_unchanged(&reads.objects)
-                    && full_claims.is_unchanged(&reads.objects)
                     && named_secrets.is_unchanged(&reads.named_secrets)
                     $(&& $field.cache().is_unchanged(&reads.objects))*
             }
@@ -215,13 +194,13 @@ pipeline_model::owned_kinds!(caches);
 
 /// The cache of an owned kind, whether its watch starts at once or on demand.
 trait OwnedCache<K: Owned> {
-    fn start(source: &Source<'_>, pipelines: &Cache<FullPipeline>) -> Self;
+    fn start(source: &Source<'_>, pipelines: &Cache<Guarded>) -> Self;
 
     fn cache(&self) -> &Cache<K>;
 }
 
 impl<K: Decode + Owned> OwnedCache<K> for Cache<K> {
-    fn start(source: &Source<'_>, pipelines: &Cache<FullPipeline>) -> Self {
+    fn start(source: &Source<'_>, pipelines: &Cache<Guarded>) -> Self {
         source.owned(pipelines)
     }
 
@@ -231,7 +210,7 @@ impl<K: Decode + Owned> OwnedCache<K> for Cache<K> {
 }
 
 impl<K: Decode + Owned> OwnedCache<K> for OnDemand<K> {
-    fn start(source: &Source<'_>, pipelines: &Cache<FullPipeline>) -> Self {
+    fn start(source: &Source<'_>, pipelines: &Cache<Guarded>) -> Self {
         source.owned_on_demand(pipelines)
     }
 
@@ -320,18 +299,10 @@ impl Source<'_> {
     }
 
     /// Starts the watch of the Pipelines.
-    fn pipelines(
-        &self,
-        release: fn(&FullPipeline) -> Option<Guarded>,
-    ) -> (Cache<FullPipeline>, Cache<Guarded>) {
-        let (cache, stream) = Cache::watch_all(self.api::<FullPipeline>());
-        let (released, update) = cache.converted(release);
-        self.spawn(wake_changed(
-            cache.clone(),
-            stream.inspect(update),
-            self.wake.clone(),
-        ));
-        (cache, released)
+    fn pipelines(&self) -> Cache<Guarded> {
+        let (cache, stream) = Cache::watch_all(self.api::<Guarded>());
+        self.spawn(wake_changed(cache.clone(), stream, self.wake.clone()));
+        cache
     }
 
     /// A cache of owned objects, and the watch that fills it as long as it is followed.
@@ -343,14 +314,14 @@ impl Source<'_> {
     }
 
     /// Starts one watch of owned objects.
-    fn owned<K: Decode + Owned>(&self, pipelines: &Cache<FullPipeline>) -> Cache<K> {
+    fn owned<K: Decode + Owned>(&self, pipelines: &Cache<Guarded>) -> Cache<K> {
         let (cache, stream) = self.owned_by_label();
         self.follow(&cache, stream, pipelines);
         cache
     }
 
     /// The same of a kind that the cluster may not have: then the API server is not asked for any before somebody wants them.
-    fn owned_on_demand<K: Decode + Owned>(&self, pipelines: &Cache<FullPipeline>) -> OnDemand<K> {
+    fn owned_on_demand<K: Decode + Owned>(&self, pipelines: &Cache<Guarded>) -> OnDemand<K> {
         let (cache, stream) = self.owned_by_label();
         let demand = OnDemand::new(cache);
         let mut is_wanted = demand.is_wanted.subscribe();
@@ -368,19 +339,15 @@ impl Source<'_> {
 
     /// Starts the watch of the volume claims: all are listed, and of those that may be
     /// a data pod's what is looked at is kept.
-    fn claims(
-        &self,
-        pipelines: &Cache<FullPipeline>,
-    ) -> (Cache<PersistentVolumeClaim>, Cache<Claim>) {
+    fn claims(&self, pipelines: &Cache<Guarded>) -> Cache<PersistentVolumeClaim> {
         let config = watcher::Config::default();
         let (cache, stream) = Cache::watch_indexed(self.api(), config, claim, owners_of);
-        let (metadata, update) = cache.metadata();
-        self.follow(&cache, stream.inspect(update), pipelines);
-        (cache, metadata)
+        self.follow(&cache, stream, pipelines);
+        cache
     }
 
     /// Starts the watch of the pods, and notes whose end was confirmed.
-    fn pods(&self, pipelines: &Cache<FullPipeline>, ended: &TerminatedPods) -> Cache<Pod> {
+    fn pods(&self, pipelines: &Cache<Guarded>, ended: &TerminatedPods) -> Cache<Pod> {
         let (cache, stream) = self.owned_by_label();
         let ended = ended.clone();
         let noting = stream.inspect(move |change| match change {
@@ -396,7 +363,7 @@ impl Source<'_> {
         &self,
         cache: &Cache<K>,
         stream: impl Stream<Item = Change<K>> + Send + 'static,
-        pipelines: &Cache<FullPipeline>,
+        pipelines: &Cache<Guarded>,
     ) {
         let (wake, pipelines, cache) = (self.wake.clone(), pipelines.clone(), cache.clone());
         self.spawn(stream.for_each(move |change| {
@@ -409,7 +376,7 @@ impl Source<'_> {
                 }
                 Change::Relisted => {
                     for reference in pipelines.references() {
-                        tell(&wake, retyped(&reference));
+                        tell(&wake, reference);
                     }
                 }
             }
@@ -419,14 +386,13 @@ impl Source<'_> {
 }
 
 /// Follows the watch of a kind that a controller reconciles, and wakes each changed object.
-pub(crate) fn wake_changed<K, W>(
+pub(crate) fn wake_changed<K>(
     all: Cache<K>,
     stream: impl Stream<Item = Change<K>> + Send,
-    wake: UnboundedSender<ObjectRef<W>>,
+    wake: UnboundedSender<ObjectRef<K>>,
 ) -> impl Future<Output = ()> + Send
 where
     K: Resource<DynamicType = ()> + Clone + Send + Sync + 'static,
-    W: Resource<DynamicType = ()>,
 {
     let mut known = HashMap::new();
     stream.for_each(move |change| {
@@ -442,30 +408,23 @@ where
                     meta.deletion_timestamp.clone(),
                 );
                 if known.insert(reference.clone(), spec.clone()) != Some(spec) {
-                    tell(&wake, retyped(&reference));
+                    tell(&wake, reference);
                 }
             }
             Change::Deleted(object) => {
                 let reference = ObjectRef::from_obj(&object);
                 known.remove(&reference);
-                tell(&wake, retyped(&reference));
+                tell(&wake, reference);
             }
             Change::Relisted => {
                 for reference in all.references().iter().chain(known.keys()) {
-                    tell(&wake, retyped(reference));
+                    tell(&wake, reference.clone());
                 }
                 known.clear();
             }
         }
         std::future::ready(())
     })
-}
-
-/// The same object under another Rust type. Wake-ups have the released one.
-pub(crate) fn retyped<K: Resource, W: Resource<DynamicType = ()>>(
-    object: &ObjectRef<K>,
-) -> ObjectRef<W> {
-    ObjectRef::new(&object.name).within(object.namespace.as_deref().unwrap_or_default())
 }
 
 /// Whether the API server says that it has this group of kinds.
@@ -519,14 +478,6 @@ impl Caches {
         if spec.monitoring.prometheus_rule.enabled {
             self.prometheus_rules.want();
         }
-    }
-
-    /// The objects of one Pipeline whose ownership is the given one.
-    #[must_use]
-    pub fn objects(&self, namespace: &str, owner: Owner<'_>, ownership: &Ownership) -> Vec<Object> {
-        let mut all = self.labelled(namespace, owner.pipeline);
-        all.retain(|object| owner.ownership(object.meta()) == *ownership);
-        all
     }
 }
 

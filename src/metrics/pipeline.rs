@@ -16,10 +16,7 @@ use prometheus_client::{
 };
 
 use crate::{
-    api::{
-        Phase, PipelineStatus, StoredBackup, Timings,
-        resource::{ConditionType, Reason, condition::Role},
-    },
+    api::{ConditionType, Phase, PipelineStatus, Reason, StoredBackup, Timings, condition::Role},
     controller::plan::status::figures::Figures,
 };
 

@@ -12,11 +12,7 @@ use prometheus_client::{
     metrics::{MetricType, gauge::ConstGauge},
 };
 
-use crate::api::{
-    FollowStage,
-    resource::{ConditionType, Reason},
-    sharded::ShardedPipelineStatus,
-};
+use crate::api::{ConditionType, FollowStage, Reason, sharded::ShardedPipelineStatus};
 
 /// Names and descriptions, in the order of [`values`].
 const GAUGES: [(&str, &str); 7] = [

@@ -19,8 +19,8 @@ use super::{
 };
 use crate::{
     api::{
-        FIELD_MANAGER, label,
-        resource::{Pipeline, ShardedPipeline, reason::Event},
+        FIELD_MANAGER, Pipeline, ShardedPipeline, label,
+        reason::Event,
         sharded::{MigrationStep, SLOT_MAP, SLOT_OWNER, SPREAD_AT, ShardedPipelineStatus},
     },
     controller::report,
@@ -258,7 +258,7 @@ impl Executor<'_> {
         let pipelines = Api::<Pipeline>::namespaced(self.client.clone(), self.namespace());
         let claims =
             Api::<PersistentVolumeClaim>::namespaced(self.client.clone(), self.namespace());
-        let cache = &self.caches.full_pipelines;
+        let cache = &self.caches.pipelines;
         let annotate = |all| Patch::Merge(json!({ "metadata": { "annotations": all } }));
         match write {
             Write::Create(shard) => {
@@ -291,7 +291,7 @@ impl Executor<'_> {
             Write::MarkClaim { claim, record } => {
                 let patch = annotate(json!({ SLOT_MAP: record }));
                 let marked = claims.patch(claim, &managed(), &patch).await?;
-                self.caches.full_claims.remember_changed(marked);
+                self.caches.claims.remember_changed(marked);
             }
             Write::DeleteClaim { claim, uid } => {
                 unless_gone(claims.delete(claim, &with_uid(uid)).await)?;

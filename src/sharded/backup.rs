@@ -9,8 +9,8 @@ use kube::ResourceExt as _;
 use pipeline_mover_api::shard::folder;
 
 use crate::api::{
-    FollowStage, PipelineStatus, StoreSpec,
-    resource::{ConditionType, Pipeline, PipelineSpec, ShardedPipeline, condition},
+    ConditionType, FollowStage, Pipeline, PipelineSpec, PipelineStatus, ShardedPipeline, StoreSpec,
+    condition,
     shard_backup::{RestoreStage, ShardBackups, ShardedRestore},
     sharded::ShardedPipelineStatus,
 };
@@ -62,7 +62,7 @@ pub(crate) fn restore(
         }
         RestoreStage::Copying if all(has_data) => RestoreStage::Promoting,
         RestoreStage::Promoting if all(is_promoted) => RestoreStage::Done,
-        RestoreStage::Copying | RestoreStage::Promoting | RestoreStage::Done | _ => restore.stage,
+        RestoreStage::Copying | RestoreStage::Promoting | RestoreStage::Done => restore.stage,
     };
     Some(restore)
 }
@@ -115,11 +115,12 @@ pub(crate) fn adapt(spec: &mut PipelineSpec, parent: &ShardedPipeline, now: Time
     let created = parent
         .creation_timestamp()
         .filter(|_| spec.bootstrap.is_some());
-    shard.backups = with_defaults!(ShardBackups {
+    shard.backups = ShardBackups {
         survey: stage == Some(RestoreStage::Surveying),
         hold_promotion: matches!(stage, Some(RestoreStage::Surveying | RestoreStage::Copying)),
         latest: created.map(|it| Time(it.0 + SignedDuration::from_secs(1))),
-    });
+        ..ShardBackups::default()
+    };
     if let Some(backup) = &mut spec.backup {
         backup.store = shard_store(&backup.store, shard.index);
         shard.backups.owner = parent.uid();
@@ -174,7 +175,7 @@ pub(crate) fn awaited(
         let backs_up = |it: &PipelineStatus| {
             condition::holds(&it.conditions, ConditionType::BackedUp) == Some(true)
         };
-        shard.status.as_deref().is_some_and(backs_up) && summary::last_backup(shard) < Some(started)
+        shard.status.as_ref().is_some_and(backs_up) && summary::last_backup(shard) < Some(started)
     };
     let awaited = summary::with_slots(shards).into_iter().find(is_awaited)?;
     Some(format!(

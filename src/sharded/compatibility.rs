@@ -50,8 +50,8 @@ mod tests {
 
     use super::*;
     use crate::{
-        api::resource::Pipeline,
-        controller::resolve::{Defaults, resolve_spec},
+        api::Pipeline,
+        controller::resolve::{Defaults, resolve},
         kubernetes::decode::Decode as _,
     };
 
@@ -81,7 +81,7 @@ mod tests {
         ] {
             data["image"] = json!(image);
             let object = json!({ "metadata": { "name": "shop" }, "spec": { "pipeline": data } });
-            let resolved = resolve_spec(
+            let resolved = resolve(
                 &Pipeline::decode_value(&object).unwrap(),
                 &Defaults::default(),
             );

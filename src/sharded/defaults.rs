@@ -4,8 +4,8 @@ use kube::ResourceExt as _;
 
 use crate::{
     api::{
+        ShardedPipeline,
         defaults::Fragment,
-        resource::ShardedPipeline,
         shard::{self, SHARDS_MAX},
     },
     controller::{
@@ -24,7 +24,7 @@ pub(super) fn effective(
     let (mut shards, mut holders) = (Vec::new(), Vec::new());
     for index in 0..SHARDS_MAX {
         let shard = shard::name(&name, index);
-        let found = caches.full_pipelines.get(&namespace, &shard);
+        let found = caches.pipelines.get(&namespace, &shard);
         let found = found.as_ref().and_then(|it| it.0.as_ref().ok());
         if found.is_none_or(|it| it.spec.shard.is_some()) {
             shards.extend(found.map(|it| it.metadata.clone()));

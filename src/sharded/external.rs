@@ -9,12 +9,7 @@ use kube::ResourceExt as _;
 
 use super::observation::{Exposure, Observation};
 use crate::{
-    api::{
-        external::Target,
-        label,
-        names::Names,
-        resource::{ConditionType, Pipeline, Reason, Verdict},
-    },
+    api::{ConditionType, Pipeline, Reason, Verdict, external::Target, label, names::Names},
     certificate,
     kubernetes::store::Caches,
     render::{

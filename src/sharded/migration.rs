@@ -13,7 +13,7 @@ use tracing::debug;
 
 use super::observation::{Job, JobState, Load, Server, Snapshot};
 use crate::{
-    api::{Slots, resource::Pipeline},
+    api::{Pipeline, Slots},
     controller::shard_access::ShardAccess,
     kubernetes::store::Caches,
     redis_client::{

@@ -10,10 +10,8 @@ use kube::{Resource as _, ResourceExt as _};
 
 use crate::{
     api::{
-        ExternalEndpoint, ShardStatus, Slots,
-        resource::{ConditionType, Pipeline, Reason, ShardedPipeline, condition},
-        shard,
-        sharded::MigrationStep,
+        ConditionType, ExternalEndpoint, Pipeline, Reason, ShardStatus, ShardedPipeline, Slots,
+        condition, shard, sharded::MigrationStep,
     },
     kubernetes::kind::Object,
 };

@@ -16,10 +16,9 @@ use super::{
 };
 use crate::{
     api::{
-        label,
+        Pipeline, PipelineSpec, ShardedPipeline, label,
         mover::{TASK, UNDO_TASK},
         names::Names,
-        resource::{Pipeline, PipelineSpec, ShardedPipeline},
         shard::SHARDS_MAX,
         sharded::{MigrationStep, SLOT_MAP},
     },
@@ -27,7 +26,7 @@ use crate::{
         desired_state::{encryption::Known, hostnames},
         observe::{MainContainer, PodFacts},
         plan::remedy::in_template,
-        resolve::{Defaults, Resolved, resolve_spec},
+        resolve::{Defaults, Resolved, resolve},
     },
     kubernetes::{request::Api, store::Caches},
     render::stateful_set::stateful_set,
@@ -51,7 +50,7 @@ pub(super) fn objects(
         failure: None,
         shards: BTreeMap::new(),
         taken: Vec::new(),
-        has_namesake: caches.full_pipelines.get(&namespace, &name).is_some(),
+        has_namesake: caches.pipelines.get(&namespace, &name).is_some(),
         undo_pod: None,
         old_pods: BTreeMap::new(),
         claims: BTreeMap::new(),
@@ -64,7 +63,7 @@ pub(super) fn objects(
     for index in 0..SHARDS_MAX {
         let shard = seen.shard_name(index);
         let pods = caches.pods.of_pipeline(&namespace, &shard);
-        if let Some(found) = caches.full_pipelines.get(&namespace, &shard) {
+        if let Some(found) = caches.pipelines.get(&namespace, &shard) {
             match found.0.as_ref().ok().filter(|it| is_shard_of(it, &name)) {
                 Some(pipeline) => drop(seen.shards.insert(index, pipeline.clone())),
                 None => seen.taken.push(index),
@@ -153,7 +152,7 @@ fn claims(template: &PipelineSpec, caches: &Caches, namespace: &str, shard: &str
     };
     let prefix = format!("{volume}-");
     let names = Names::new(shard);
-    let found = caches.full_claims.of_pipeline(namespace, shard);
+    let found = caches.claims.of_pipeline(namespace, shard);
     let claims = found.iter().map(|claim| Claim {
         name: claim.name_any(),
         uid: claim.uid().unwrap_or_default(),
@@ -177,7 +176,7 @@ fn resolved(seen: &Observation, defaults: &Defaults) -> Result<(Resolved, Resolv
     whole.metadata = seen.parent.metadata.clone();
     whole.spec.pipeline.image = Some(shards::image(seen));
     let check = |pipeline: &Pipeline| {
-        resolve_spec(pipeline, defaults).map_err(|invalid| {
+        resolve(pipeline, defaults).map_err(|invalid| {
             let problems = invalid.problems.iter().map(|problem| {
                 let field = problem.field.replacen("spec.", "spec.template.", 1);
                 format!("{field}: {}", in_template(&problem.message))
@@ -274,7 +273,7 @@ mod tests {
                 "spec": { "shard": { "parent": "shop", "index": index, "slots": "", "version": 1 } },
             });
             let shard = kube::core::DeserializeGuard(Ok(Pipeline::decode_value(&shard).unwrap()));
-            caches.full_pipelines.remember_created(shard);
+            caches.pipelines.remember_created(shard);
         }
         let hosts = ["192.0.2.1", "lb.example.com"].map(str::to_owned);
         for (index, host) in hosts.iter().enumerate() {

@@ -15,7 +15,7 @@ use super::{
     observation::{Observation, Question},
 };
 use crate::api::{
-    resource::Reason,
+    Reason,
     sharded::{SLOT_OWNER, ShardedPipelineStatus, StepStage},
 };
 

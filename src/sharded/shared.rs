@@ -225,7 +225,7 @@ impl Renderer<'_> {
         let read = |name: String| caches.secrets.get(&resolved.namespace, &name);
         let Some(source) = read(first.binding_secret()) else {
             let live = self.secret(&resolved.names.binding_secret())?;
-            let mut kept = binding::secret(resolved, None, None);
+            let mut kept = binding::Published::default().secret(resolved, None, None);
             kept.data.clone_from(&live.data);
             return Some(self.owned(kept));
         };

@@ -8,16 +8,12 @@ use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomRe
 use kube::ResourceExt as _;
 use pipeline_operator::{
     api::{
-        PipelineStatus, VERSION,
-        access::ClientAccess,
-        crd, label, mover,
-        resolved::Resolved,
-        resource::{ConditionType, Reason, condition::Kinds},
-        sharded,
+        ConditionType, PipelineStatus, Reason, VERSION, access::ClientAccess, condition::Kinds,
+        crd, label, mover, resolved::Resolved, sharded,
     },
     cli,
     controller::{
-        plan::{order::OrderAnswer, status::figures::Figures},
+        plan::{answer::OrderAnswer, status::figures::Figures},
         report::event,
     },
     metrics::{Metrics, Outcome},
@@ -30,6 +26,7 @@ use crate::{
     RELEASES, agent, examples, plugin_output, read, resolved, stored_objects,
     surface::{Surface, fields, items, word},
 };
+use clap::CommandFactory as _;
 
 /// The released label keys, role values and annotation keys.
 const LABELS: &[&str] = &[
@@ -99,7 +96,7 @@ pub(crate) fn surface() -> Surface {
     surface.add("labels and annotations", LABELS);
     add_conditions(&mut surface);
     surface.add_metrics(&metrics());
-    surface.add_command("command pipeline-operator", &cli::command());
+    surface.add_command("command pipeline-operator", &cli::Arguments::command());
     surface.add_command("command kubectl pipeline", &plugin::command());
     add_chart(&mut surface, "pipelineoperator", "chart");
     add_chart(&mut surface, "pipeline", "group chart");
@@ -226,7 +223,7 @@ fn add_objects(surface: &mut Surface) {
         slices.redis,
         slices.duke,
         slices.metrics,
-        render::binding::secret(&pipeline, Some(b"password"), None),
+        render::binding::Published::default().secret(&pipeline, Some(b"password"), None),
         render::tls::certificate::wanted(&pipeline, &issuer),
     ]);
     for object in items(&rendered) {

@@ -20,12 +20,8 @@ use std::{fs, path::Path};
 
 use pipeline_model::kubernetes::decode::Decode as _;
 use pipeline_operator::{
-    api::{
-        image,
-        resolved::Resolved,
-        resource::{Pipeline, ShardedPipeline},
-    },
-    controller::resolve::{Defaults, resolve_spec},
+    api::{Pipeline, ShardedPipeline, image, resolved::Resolved},
+    controller::resolve::{Defaults, resolve},
 };
 use serde_json::{Value, json};
 
@@ -71,8 +67,7 @@ fn resolved(manifest: &Value) -> Resolved {
     let metadata = &mut pipeline.metadata;
     metadata.namespace.get_or_insert_with(|| "shop".to_owned());
     metadata.uid = Some("0b5e55ed".to_owned());
-    resolve_spec(&pipeline, &Defaults::default())
-        .unwrap_or_else(|error| panic!("{manifest}: {error:?}"))
+    resolve(&pipeline, &Defaults::default()).unwrap_or_else(|error| panic!("{manifest}: {error:?}"))
 }
 
 /// The paths of the values that are dropped or changed when an object of either kind is read and written again.

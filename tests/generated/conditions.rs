@@ -1,6 +1,6 @@
 //! The tables in `docs/conditions.md` that list the conditions and the reasons.
 
-use pipeline_operator::api::resource::{ConditionType, Reason, condition::Kinds, reason::Section};
+use pipeline_operator::api::{ConditionType, Reason, condition::Kinds, reason::Section};
 
 use crate::{check, read};
 

@@ -13,7 +13,6 @@ const FILE: &str = "profile";
 
 /// How closely a cluster follows the defaults of Kubernetes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Profile {
     /// Short timeouts, and hardly any eviction.
     Fast,

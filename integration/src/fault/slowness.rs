@@ -18,7 +18,6 @@ use crate::{
 const TABLE: &str = "ip testbed_probes";
 
 /// Identifies the filter that drops one pod's probes, even after that pod is deleted.
-#[doc(hidden)]
 #[derive(Debug)]
 pub struct LateProbes {
     node: String,
@@ -30,7 +29,6 @@ impl Cluster {
     ///
     /// # Errors
     /// When the pod does not exist, has no address, or has no such probe.
-    #[doc(hidden)]
     pub async fn delay_probes(&self, namespace: &str, pod: &str) -> Result<LateProbes> {
         let pods: Api<Pod> = Api::namespaced(self.client().await?, namespace);
         let found = pods
@@ -66,7 +64,6 @@ impl Cluster {
     ///
     /// # Errors
     /// When the node is gone.
-    #[doc(hidden)]
     pub async fn restore_probes(&self, late: &LateProbes) -> Result<()> {
         let LateProbes { node, chain } = late;
         let script = format!("add chain {chain}\nflush chain {chain}\ndelete chain {chain}");
@@ -77,7 +74,6 @@ impl Cluster {
     ///
     /// # Errors
     /// When there is no such node, or the kernel refuses the limit.
-    #[doc(hidden)]
     pub fn starve(&self, node: &str, percent: u32) -> Result<()> {
         let nodes = self.nodes();
         let exists = (1..=nodes).any(|number| node == format!("node-{number}"));

@@ -10,8 +10,8 @@ use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{
     JSONSchemaProps, JSONSchemaPropsOrArray,
 };
 use pipeline_model::{
-    api::{crd, resource::Pipeline},
-    controller::resolve::{Defaults, resolve_spec},
+    api::{Pipeline, crd},
+    controller::resolve::{Defaults, resolve},
 };
 use pulldown_cmark::{CodeBlockKind, Event, Options, Parser, Tag, TagEnd};
 use serde_json::Value;
@@ -267,7 +267,7 @@ fn every_pipeline_that_is_shown_is_accepted() {
             shown += 1;
             let unknown = mistakes(&value);
             let refused = match serde_json::from_value::<Pipeline>(value) {
-                Ok(pipeline) => resolve_spec(&pipeline.as_new_group(), &Defaults::default())
+                Ok(pipeline) => resolve(&pipeline.as_new_group(), &Defaults::default())
                     .err()
                     .map(|error| error.to_string()),
                 Err(error) => Some(error.to_string()),

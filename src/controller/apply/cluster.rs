@@ -46,13 +46,13 @@ impl Executor<'_> {
 
     /// The user with which this Pipeline's servers replicate, if it is a shard.
     pub(super) fn shard_user(&self) -> Option<String> {
-        let found = self.caches.full_pipelines.get(self.namespace, self.name)?;
+        let found = self.caches.pipelines.get(self.namespace, self.name)?;
         let shard = found.0.as_ref().ok()?.spec.shard.as_ref()?;
         Some(replication_user(shard.index))
     }
 
     fn access(&self, peer: &str) -> Option<ShardAccess> {
-        let found = self.caches.full_pipelines.get(self.namespace, peer)?;
+        let found = self.caches.pipelines.get(self.namespace, peer)?;
         ShardAccess::of(found.0.as_ref().ok()?, self.caches)
     }
 }

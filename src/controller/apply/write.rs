@@ -4,15 +4,13 @@ use jiff::Timestamp;
 use kube::{
     ResourceExt as _,
     api::{Patch, PatchParams, PostParams},
+    core::DeserializeGuard,
 };
 use serde_json::json;
 
 use super::{Error, Executor, Reply};
 use crate::{
-    api::{
-        self, FIELD_MANAGER, PipelineStatus, label,
-        resource::{Pipeline, PipelineSpec, Status},
-    },
+    api::{FIELD_MANAGER, Pipeline, PipelineSpec, PipelineStatus, label},
     controller::{
         observe::{PodFacts, delay_stop},
         plan::step::{
@@ -175,7 +173,6 @@ impl Executor<'_> {
     }
 
     /// Replaces the status of one version of the Pipeline. A patch would cost the API server half as much again.
-    /// Top-level fields outside `PipelineStatus` are kept.
     ///
     /// # Errors
     /// When the API server refuses, above all because the Pipeline has changed meanwhile.
@@ -184,33 +181,13 @@ impl Executor<'_> {
         step: &'static str,
         status: &PipelineStatus,
         resource_version: &str,
-    ) -> Result<api::Pipeline, Error> {
-        let status = self.with_stored_fields(status.with_deprecated_fields());
-        let written = self.write_whole_status(step, status, resource_version);
-        written.await.map(Into::into)
-    }
-
-    /// Completes a status with the added fields that are stored.
-    pub(crate) fn with_stored_fields(&self, base: PipelineStatus) -> Status {
-        let known = self.caches.full_pipelines.get(self.namespace, self.name);
-        let added = known.and_then(|it| Some(it.0.as_ref().ok()?.status.as_ref()?.added.clone()));
-        let added = added.unwrap_or_default();
-        Status { base, added }
-    }
-
-    /// Like [`Self::write_status`], for a status that has all its fields.
-    pub(crate) async fn write_whole_status(
-        &self,
-        step: &'static str,
-        status: Status,
-        resource_version: &str,
     ) -> Result<Pipeline, Error> {
-        let known = self.caches.full_pipelines.get(self.namespace, self.name);
+        let known = self.caches.pipelines.get(self.namespace, self.name);
         let known = known.and_then(|known| known.0.clone().ok());
         // What has left the cache is gone or has changed: the API server says which.
         let mut whole = known.unwrap_or_else(|| Pipeline::new(self.name, PipelineSpec::default()));
         whole.metadata.resource_version = Some(resource_version.to_owned());
-        whole.status = Some(status);
+        whole.status = Some(status.with_deprecated_fields());
         let parameters = PostParams {
             field_manager: Some(FIELD_MANAGER.to_owned()),
             ..PostParams::default()
@@ -220,7 +197,9 @@ impl Executor<'_> {
             .replace_status(self.name, &parameters, &whole)
             .await
             .map_err(|source| refused(step, self.name, source))?;
-        self.caches.remember_pipeline(written.clone());
+        self.caches
+            .pipelines
+            .remember_changed(DeserializeGuard(Ok(written.clone())));
         Ok(written)
     }
 
@@ -229,7 +208,7 @@ impl Executor<'_> {
     /// # Errors
     /// When the API server refuses, above all because the Pipeline has changed meanwhile.
     pub async fn remove_order(&self, annotation: &str, value: &str) -> Result<(), Error> {
-        let known = self.caches.full_pipelines.get(self.namespace, self.name);
+        let known = self.caches.pipelines.get(self.namespace, self.name);
         let Some(version) = known
             .as_ref()
             .and_then(|known| known.0.as_ref().ok())
@@ -254,7 +233,9 @@ impl Executor<'_> {
             .patch(self.name, &parameters, &Patch::Merge(&patch))
             .await
             .map_err(|source| refused("TakeOrderOff", self.name, source))?;
-        self.caches.remember_pipeline(written);
+        self.caches
+            .pipelines
+            .remember_changed(DeserializeGuard(Ok(written)));
         Ok(())
     }
 

@@ -3,7 +3,7 @@
 
 use super::passwords;
 use crate::{
-    api::{condition::Reason, resolved::User},
+    api::{Reason, resolved::User},
     kubernetes::store::named_secret::Reading,
     render::{ApplicationUser, client},
 };

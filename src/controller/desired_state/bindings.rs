@@ -9,7 +9,7 @@ use k8s_openapi::api::core::v1::Secret;
 use super::is_foreign;
 use crate::{
     api::{
-        condition::Reason,
+        Reason,
         resolved::{Resolved, User},
         shard,
     },

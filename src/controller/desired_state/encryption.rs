@@ -13,8 +13,8 @@ use k8s_openapi::api::core::v1::{Pod, Secret};
 
 use crate::{
     api::{
-        self, ClientAuth, IssuerRef, Plaintext, TlsSpec, cert_manager, condition::Reason,
-        label::Component, names::Names, resource::Pipeline,
+        ClientAuth, IssuerRef, Pipeline, Plaintext, Reason, TlsSpec, cert_manager,
+        label::Component, names::Names,
     },
     certificate::{self, Authority, Certificate, Fault, Purpose, split},
     controller::observe::{self, PodFacts},
@@ -25,7 +25,7 @@ use crate::{
 
 mod own;
 
-pub use crate::controller::plan::tls::{Offer, Wish};
+pub use crate::controller::plan::config::tls::{Offer, Wish};
 
 /// Of a certificate that a user brings it is said so many hours before that it expires.
 const WARNING_HOURS: i64 = 7 * 24;
@@ -190,10 +190,6 @@ fn client(
 impl Decision {
     /// The Pipeline with pods that have certificates, or have none, whatever its spec says of that.
     #[must_use]
-    pub fn with_tls(&self, pipeline: &api::Pipeline, has_served: bool) -> api::Pipeline {
-        self.in_pods(&pipeline.clone().into(), has_served).into()
-    }
-
     pub(super) fn in_pods(&self, pipeline: &Pipeline, has_served: bool) -> Pipeline {
         let wish = self.wish.as_ref();
         let in_pods = wish.is_some_and(|wish| wish.belongs_in_pods(has_served));

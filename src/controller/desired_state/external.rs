@@ -9,11 +9,11 @@ use kube::ResourceExt as _;
 use super::hostnames;
 use crate::{
     api::{
+        Pipeline,
         external::{External, Target},
         label,
         names::Names,
         resolved::{Auth, Resolved},
-        resource::Pipeline,
     },
     controller::resolve::{self, Defaults, Unresolvable},
     kubernetes::{
@@ -53,7 +53,7 @@ pub(super) fn resolve(
     Ok(Resolved {
         names: names(pipeline, caches),
         external,
-        ..resolve::resolve_spec(pipeline, defaults)?
+        ..resolve::resolve(pipeline, defaults)?
     })
 }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use kube::core::ObjectMeta;
 
 use crate::{
-    api::{discovery::request, names::Names, resource::PipelineSpec, rule::DATA_REPLICAS_MAX},
+    api::{PipelineSpec, discovery::request, names::Names, rule::DATA_REPLICAS_MAX},
     kubernetes::store::Caches,
     render::service::pod,
 };

@@ -8,8 +8,8 @@ use k8s_openapi::api::core::v1::Secret;
 use super::{bindings, external, passwords::KnownPasswords};
 use crate::{
     api::{
+        Reason,
         access::CLIENT_USER,
-        condition::Reason,
         names::Names,
         resolved::{Auth, Resolved},
     },

@@ -6,10 +6,10 @@ use k8s_openapi::api::core::v1::{Secret, Service};
 
 use super::{DesiredState, InvalidSpec};
 use crate::{
-    api::{Durability, resolved::Resolved, resource::Pipeline},
+    api::{Durability, Pipeline, resolved::Resolved},
     controller::{
         client_access::{Login, overwritten::HISTORY_JSON},
-        plan::{Kept, Render, RenderInput, RenderSlices, roles::Endpoints},
+        plan::{Kept, Render, RenderInput, RenderSlices, master::roles::Endpoints},
     },
     kubernetes::kind::Object,
     render::{

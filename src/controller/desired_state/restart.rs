@@ -9,7 +9,7 @@ use k8s_openapi::api::core::v1::PodTemplateSpec;
 use kube::{ResourceExt as _, api::ObjectMeta};
 
 use crate::{
-    api::{label, resource::Pipeline},
+    api::{Pipeline, label},
     kubernetes::{decode::Decode as _, store::Caches},
 };
 

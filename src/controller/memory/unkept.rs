@@ -1,39 +1,47 @@
 //! What the API server did not keep of a status.
 
-use crate::api::resource::{AddedStatus, Status};
+use crate::api::PipelineStatus;
 
 /// A status of which the API server kept less than was written: its definition of Pipelines is an older one. To write it
 /// again would change nothing.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Unkept {
-    written: Status,
-    kept: Status,
+    written: PipelineStatus,
+    kept: PipelineStatus,
 }
 
 impl Unkept {
     /// Compares what was written with what came back, as both are sent.
-    pub(in crate::controller) fn of(written: &Status, kept: Status) -> Option<Box<Self>> {
+    pub(in crate::controller) fn of(
+        written: &PipelineStatus,
+        kept: PipelineStatus,
+    ) -> Option<Box<Self>> {
         let [sent, returned] = [written, &kept].map(|status| serde_json::to_value(status).ok());
         let written = written.clone();
         (sent != returned).then(|| Box::new(Self { written, kept }))
     }
 
     /// Whether to write `after` over `before` would come to the same again.
-    pub(in crate::controller) fn is_repeated(&self, before: &Status, after: &Status) -> bool {
+    pub(in crate::controller) fn is_repeated(
+        &self,
+        before: &PipelineStatus,
+        after: &PipelineStatus,
+    ) -> bool {
         self.written == *after && self.kept == *before
     }
 
     /// Whether the CRD predates `status.defaults`, and so `spec.noPassword` as well.
     pub(in crate::controller) fn lacks_defaults(&self) -> bool {
-        self.written.added.defaults.is_some() && self.kept.added.defaults.is_none()
+        self.written.defaults.is_some() && self.kept.defaults.is_none()
     }
 
-    /// The same of the added fields alone.
-    pub(in crate::controller) fn repeats_added(
+    /// Whether a write of the `planned` status would change nothing. `observed` is the stored one, migrated.
+    pub(in crate::controller) fn is_futile(
         &self,
-        before: &AddedStatus,
-        after: &AddedStatus,
+        observed: &PipelineStatus,
+        planned: &PipelineStatus,
     ) -> bool {
-        self.written.added == *after && self.kept.added == *before
+        self.written == planned.with_deprecated_fields()
+            && self.kept.clone().migrated() == *observed
     }
 }

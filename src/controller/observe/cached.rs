@@ -17,9 +17,9 @@ use super::{
 };
 use crate::{
     api::{
+        Pipeline,
         label::{self, Component},
         names::Names,
-        resource::Pipeline,
     },
     kubernetes::{
         kind::{Kind, Object, ObjectId},
@@ -69,7 +69,7 @@ impl Cached {
         let mut all = live.keys().chain(lost.keys());
         let are_old = has_owned_pods && !all.any(|id| id.kind == Kind::StatefulSet);
         let old_pods = if are_old { data.to_vec() } else { Vec::new() };
-        let status = pipeline.status.as_ref().map(|it| &it.base);
+        let status = pipeline.status.as_ref();
         if are_old && status.is_none_or(|it| it.master.is_none() && it.last_master.is_none()) {
             // A reapplied Pipeline starts anew. It would otherwise record its predecessor's master and data as its own.
             (data, dukes) = Default::default();
@@ -121,8 +121,7 @@ impl Cached {
             facts,
             answer: Answer::NotAsked,
         });
-        let stored = pipeline.status.clone().unwrap_or_default();
-        let status = stored.base.migrated();
+        let status = pipeline.status.clone().unwrap_or_default().migrated();
         let order = |annotation: &str| pipeline.annotations().get(annotation).cloned();
         let recorded = status.data_nodes.iter().map(|node| node.uid.as_str());
         let recorded: Vec<&str> = recorded.collect();
@@ -153,7 +152,6 @@ impl Cached {
             master_slices: self.master_slices.clone(),
             rotation: order(label::ROTATE_PASSWORDS),
             status,
-            added: stored.added,
         }
     }
 }

@@ -11,11 +11,11 @@ use kube::ResourceExt as _;
 
 use crate::{
     api::{
+        Pipeline,
         label::{self, Component},
         maintenance::growth,
         names::{DATA_VOLUME, Names},
         quantity,
-        resource::Pipeline,
     },
     kubernetes::store::Caches,
     render::stateful_set::requested_size,
@@ -91,7 +91,7 @@ fn volume(claim: &PersistentVolumeClaim) -> Option<VolumeFacts> {
 pub(super) fn of(caches: &Caches, pipeline: &Pipeline, names: &Names) -> BTreeMap<u16, ClaimFacts> {
     let namespace = pipeline.metadata.namespace.as_deref().unwrap_or_default();
     let born = pipeline.metadata.creation_timestamp.as_ref();
-    let found = caches.full_claims.of_pipeline(namespace, names.pipeline());
+    let found = caches.claims.of_pipeline(namespace, names.pipeline());
     let prefix = format!("{}-{}-", template(pipeline), names.data());
     let found = found
         .iter()

@@ -3,7 +3,7 @@
 use kube::ResourceExt as _;
 pub(crate) use pipeline_model::controller::observe::job::{BackupJob, JobState};
 
-use crate::{api::resource::Pipeline, kubernetes::store::Caches};
+use crate::{api::Pipeline, kubernetes::store::Caches};
 
 /// The Pipeline's Jobs, oldest first, without those of a former Pipeline of the same name.
 pub(super) fn read(caches: &Caches, namespace: &str, pipeline: &Pipeline) -> Vec<BackupJob> {

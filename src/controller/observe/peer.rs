@@ -7,12 +7,11 @@ use futures::future::join_all;
 use super::{ANSWER_LIMIT, PodFacts, pods};
 use crate::{
     api::{
-        REDIS_PORT, ShardIdentity, Slots,
+        Pipeline, REDIS_PORT, ShardIdentity, Slots,
         access::Logins,
         discovery::Announce,
         label::Component,
         names::Names,
-        resource::Pipeline,
         shard::{self, SHARDS_MAX},
     },
     controller::shard_access::ShardAccess,
@@ -79,7 +78,7 @@ impl Peers {
         let namespace = pipeline.metadata.namespace.as_deref().unwrap_or_default();
         let read = |index: u16| {
             let name = shard::name(&own.parent, index);
-            let found = caches.full_pipelines.get(namespace, &name)?;
+            let found = caches.pipelines.get(namespace, &name)?;
             Peer::of(name, found.0.as_ref().ok()?)
         };
         let others = (0..SHARDS_MAX).filter(|index| *index != own.index);
@@ -110,14 +109,14 @@ impl Peer {
             slots: spec.possible_slots(),
             master: status.and_then(|it| it.master.clone()),
             identities: shard.map(|it| it.identities.clone()).unwrap_or_default(),
-            announce: status.and_then(|it| Some(it.added.discovery.as_ref()?.announce)),
+            announce: status.and_then(|it| Some(it.discovery.as_ref()?.announce)),
             servers: Vec::new(),
             logins: Vec::new(),
         })
     }
 
     async fn ask(&mut self, caches: &Caches, namespace: &str, survey: Survey) {
-        let found = caches.full_pipelines.get(namespace, &self.name);
+        let found = caches.pipelines.get(namespace, &self.name);
         let access = found.and_then(|it| ShardAccess::of(it.0.as_ref().ok()?, caches));
         let Some(ShardAccess { credentials, .. }) = &access else {
             return;

@@ -9,7 +9,7 @@ use futures::{StreamExt as _, stream::FuturesUnordered};
 
 use super::{ANSWER_LIMIT, Answer, Observation, Questions, ask_duke, read};
 use crate::{
-    api::resource::Pipeline,
+    api::Pipeline,
     kubernetes::store::Caches,
     redis_client::{Credentials, Pool, duke::DukeReport},
 };

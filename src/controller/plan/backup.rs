@@ -5,11 +5,7 @@ use jiff::SignedDuration;
 use self::{archive::Archive, jobs::Backups};
 use super::{mode::Activity, objects::Changes, situation::Situation, step::Step};
 use crate::{
-    api::{
-        BackupStatus,
-        resolved::Resolved,
-        resource::{ConditionType, Reason, Verdict},
-    },
+    api::{BackupStatus, ConditionType, Reason, Verdict, resolved::Resolved},
     controller::memory::Memory,
     kubernetes::kind::Kind,
 };

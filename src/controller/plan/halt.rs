@@ -3,6 +3,7 @@
 use super::{
     Kept, LATER, Plan, RenderSlices, Requirements, SOON, check,
     config::{hostnames, settings},
+    maintenance,
     master::{self, membership, roles, seeding},
     mode::Halt,
     objects::{self, external},
@@ -29,14 +30,15 @@ pub fn halt(
     memory: &mut Memory,
 ) -> Plan {
     memory.admissions.forget_unused();
-    let wanted = selection::halted(wanted, seen);
-    let now = Situation::of(&wanted, seen);
+    let halted = selection::halted(wanted, seen);
+    let now = Situation::of(&halted, seen);
     shard::remember(&now, memory);
     let mut status = status::halted(&now, why, memory);
-    remedy::adapt(&wanted, &mut status);
+    maintenance::suspend(wanted, seen, &mut status);
+    remedy::adapt(&halted, &mut status);
     let kept = renderer.render_kept(&Kept {
         // What the only pod of a group keeps is in its spec.
-        budget: (wanted.data > 1).then(|| disruption::may_be_evicted(&now)),
+        budget: (halted.data > 1).then(|| disruption::may_be_evicted(&now)),
         duke_budget_closed: membership::may_be_evicted(&now).err(),
         tls: settings::encryption::decide(&now),
     });

@@ -17,10 +17,9 @@ use super::{
 };
 use crate::{
     api::{
-        PipelineStatus, label,
+        ConditionType, Pipeline, PipelineStatus, Reason, Verdict, condition, label,
         maintenance::{MaintenanceSpec, MaintenanceStatus, growth::bytes, window::Window},
         resolved::Resolved,
-        resource::{AddedStatus, ConditionType, Pipeline, Reason, Verdict, condition},
     },
     controller::{observe::Observation, resolve::maintenance::patchable_image},
 };
@@ -80,7 +79,7 @@ pub(super) fn plan(
     growth: &Growth,
     status: &mut PipelineStatus,
 ) -> Option<Box<MaintenanceStatus>> {
-    let mut state = now.seen.added.maintenance.clone().unwrap_or_default();
+    let mut state = now.seen.status.maintenance.clone().unwrap_or_default();
     let is_shown =
         now.wanted.maintenance.spec.is_some() && now.mode().activity != Activity::Hibernating;
     let findings = [
@@ -104,11 +103,13 @@ pub(super) fn plan(
     Some(state).filter(|it| **it != MaintenanceStatus::default())
 }
 
-/// The added status fields of a group whose spec is not applied. Its update gives up its slot.
-pub(crate) fn suspended(wanted: &Requirements, seen: &Observation) -> AddedStatus {
-    let mut added = seen.added.clone();
-    if let Some(active) = added.maintenance.as_mut().and_then(|it| it.update.as_mut()) {
+/// Gives up the slot of an update, because the spec is not applied.
+pub(super) fn suspend(wanted: &Requirements, seen: &Observation, status: &mut PipelineStatus) {
+    if let Some(active) = status
+        .maintenance
+        .as_mut()
+        .and_then(|it| it.update.as_mut())
+    {
         update::suspend(&Situation::of(wanted, seen), active);
     }
-    added
 }

@@ -8,7 +8,7 @@ use super::{mode::Change, shard, situation::Situation, step::Step};
 use crate::controller::memory::Memory;
 
 pub mod data_loss;
-pub(super) mod follow;
+pub(crate) mod follow;
 pub(super) mod manual_failover;
 pub mod membership;
 pub(super) mod redirect;

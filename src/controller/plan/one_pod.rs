@@ -21,10 +21,7 @@ use super::{
     step::{Step, maintenance::Task},
 };
 use crate::{
-    api::{
-        label::ROLE_MASTER,
-        resource::{ConditionType, Pipeline, Reason, Verdict, condition},
-    },
+    api::{ConditionType, Pipeline, Reason, Verdict, condition, label::ROLE_MASTER},
     controller::{
         memory::Memory,
         observe::{DataPod, Observation, PodFacts, one_pod::Host},

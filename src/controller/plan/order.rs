@@ -1,7 +1,7 @@
 //! What people order by annotations of a Pipeline, because they want it now and not for good.
 
 use super::situation::Situation;
-pub use super::{
+use super::{
     answer::OrderAnswer,
     config::rotation,
     master::{data_loss, switchover},

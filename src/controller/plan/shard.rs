@@ -21,7 +21,7 @@ pub(super) use self::{
     status::show,
 };
 use super::situation::Situation;
-use crate::api::resource::Verdict;
+use crate::api::Verdict;
 
 mod bootstrap;
 mod gate;

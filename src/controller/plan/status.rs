@@ -22,6 +22,7 @@ use super::{
     master::{
         data_loss::{self, Order},
         follow::Follow,
+        membership::crowd::has_room,
         roles,
         seeding::{self, Seeding, record},
         switchover::Switchover,
@@ -37,9 +38,9 @@ use super::{
 };
 use crate::{
     api::{
-        BindingReference, Failover, LastMaster, Phase, PipelineStatus,
+        BindingReference, ConditionStatus, ConditionType, Failover, LastMaster, Phase,
+        PipelineStatus, Reason, Verdict, condition,
         label::{self, Component},
-        resource::{ConditionStatus, ConditionType, Reason, Verdict, condition},
     },
     controller::{memory::Memory, observe::DataPod},
     kubernetes::kind::Kind,
@@ -118,7 +119,7 @@ pub fn status(now: &Situation<'_>, decisions: &Decisions<'_>, memory: &Memory) -
     let mut findings = resources::findings(now, decisions.sizing, memory);
     findings.extend(shard::findings(now));
     let mut warnings = now.wanted.warnings.clone();
-    if now.seen.added.defaults.is_none() && memory.unkept.iter().any(|it| it.lacks_defaults()) {
+    if now.seen.status.defaults.is_none() && memory.unkept.iter().any(|it| it.lacks_defaults()) {
         warnings.push(OLD_CRD.to_owned());
     }
     if !warnings.is_empty() {
@@ -149,7 +150,7 @@ fn observed(now: &Situation<'_>, memory: &Memory) -> PipelineStatus {
 
 fn show_decisions(status: &mut PipelineStatus, now: &Situation<'_>, decisions: &Decisions<'_>) {
     let names = &now.wanted.names;
-    status.was_spread = spread::has_room(now).then_some(true);
+    status.was_spread = has_room(now).then_some(true);
     status.memory = decisions.sizing.status();
     status.target_master = decisions.switchover.target(now);
     status.pending_restart = roll::pending(now, decisions.restarts);
@@ -161,6 +162,8 @@ fn show_decisions(status: &mut PipelineStatus, now: &Situation<'_>, decisions: &
     status.restore = decisions.follow.restore_status(now);
     status.standby = decisions.follow.standby_status(now);
     status.backup.clone_from(&decisions.backup.status);
+    status.discovery.clone_from(&decisions.hostnames.record);
+    status.defaults.clone_from(&now.wanted.defaults);
     status.volume_size = storage::size(now);
     status.template_storage_class = storage::template::last_class(now);
     status.target_storage_class = storage::template::target_class(now, decisions.has_successor);
@@ -189,20 +192,20 @@ fn verdicts(now: &Situation<'_>, decisions: &Decisions<'_>, memory: &Memory) -> 
     let mut verdicts = vec![
         accepted(),
         objects(decisions.troubles),
-        credentials::verdict(now, decisions.users, decisions.rotation).into(),
+        credentials::verdict(now, decisions.users, decisions.rotation),
         master::with_back_off(now, master::available(now, decisions, memory)),
         master::agreement(now),
         sync::explain(replicas::in_sync(now), now, memory),
         configuration(now, decisions.settings),
         pods::updated(now, decisions, memory),
         resources::available(now, decisions.sizing, memory),
-        spread::verdict(now).into(),
+        spread::verdict(now),
     ];
     let optional = [
-        encryption::verdict(now).map(Into::into),
+        encryption::verdict(now),
         decisions.follow.verdict.clone(),
         master::switching_over(now),
-        data_loss::loss(now, decisions.order).map(Into::into),
+        data_loss::loss(now, decisions.order),
         resources::memory_safe(now, decisions.sizing, memory),
         image::supported(now),
         external::verdict(now),
@@ -334,7 +337,7 @@ pub fn halted(now: &Situation<'_>, why: Halt<'_>, memory: &Memory) -> PipelineSt
         master::agreement(now),
         replicas::in_sync(now),
     ];
-    verdicts.extend(encryption::verdict(now).map(Into::into));
+    verdicts.extend(encryption::verdict(now));
     verdicts.extend(master::switching_over(now));
     if let Halt::BadSpec(errors) = why {
         let kind = ConditionType::SpecAccepted;
@@ -388,7 +391,7 @@ fn configuration(now: &Situation<'_>, settings: &Settings) -> Verdict {
         return Verdict::new(kind, false, Reason::NotYet, settings.unfinished.join("; "));
     }
     if let Some((reason, message)) = config_file::progress(now, settings) {
-        return Verdict::new(kind, false, reason.into(), message);
+        return Verdict::new(kind, false, reason, message);
     }
     Verdict::new(
         kind,

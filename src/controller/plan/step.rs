@@ -438,7 +438,6 @@ pub enum Removal {
 
 /// What a step responds to, where its action does not say. Selects the step's event.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-#[non_exhaustive]
 pub enum Cause {
     /// Ordinary progress towards the spec.
     Routine,

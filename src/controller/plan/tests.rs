@@ -1,6 +1,6 @@
 //! Plans as stories: a scene in, the steps and what they wait for out.
 
-use crate::api::condition::{self, ConditionType};
+use crate::api::{ConditionType, condition};
 
 use self::scene::{Scene, blank, follower, master, syncing};
 

@@ -25,7 +25,7 @@ use super::{
     step::{Action, Step},
 };
 use crate::{
-    api::resource::Reason,
+    api::Reason,
     controller::{memory::Memory, observe::DataPod},
     kubernetes::{
         admission::Obstacle,

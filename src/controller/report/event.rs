@@ -8,11 +8,11 @@ use kube::runtime::events::{Event, EventType};
 
 use crate::{
     api::{
-        Phase, PipelineStatus, label,
-        resource::{ConditionType, Reason, condition::Role, reason::Event as Raised},
+        ConditionType, Phase, PipelineStatus, Reason, condition::Role, label,
+        reason::Event as Raised,
     },
     controller::plan::{
-        order::OrderAnswer,
+        answer::OrderAnswer,
         step::{Action, Cause, Step},
     },
     render::hash,
@@ -254,10 +254,7 @@ mod tests {
 
     use super::*;
     use crate::{
-        api::{
-            LastMaster,
-            resource::{ConditionStatus, Verdict, condition},
-        },
+        api::{ConditionStatus, LastMaster, Verdict, condition},
         controller::plan::step::Step,
     };
 

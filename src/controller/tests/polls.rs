@@ -180,7 +180,7 @@ async fn a_poll_notices_every_other_input() {
             api.edit(PIPELINE, |it| it["spec"]["duke"] = json!({ "replicas": 2 }));
             context
                 .caches
-                .full_pipelines
+                .pipelines
                 .remember_changed(decoded(api, PIPELINE));
         }),
         ("a pod", |api, context| {
@@ -197,7 +197,7 @@ async fn a_poll_notices_every_other_input() {
             );
             context
                 .caches
-                .full_claims
+                .claims
                 .deliver(&Event::Apply(decoded(api, CLAIM)));
         }),
         ("a user's Secret", |_, context| {

@@ -99,12 +99,12 @@ async fn a_standby_changes_no_label_after_another_operator_has_written() {
     for changed in [None, Some(PIPELINE), Some(POD)] {
         let api = group().await;
         let standby = operator(&api);
-        let found = standby.caches.full_pipelines.get("tea", "oolong");
+        let found = standby.caches.pipelines.get("tea", "oolong");
         let pipeline = served(found.as_deref()).unwrap().unwrap();
         let pod = standby.caches.pods.get("tea", "pipeline-oolong-0").unwrap();
         let route = Route {
             grace: Duration::ZERO,
-            status: pipeline.status.clone().unwrap().base,
+            status: pipeline.status.clone().unwrap(),
             redirects: Vec::new(),
             slice: None,
             labels: vec![(PodFacts::of(&pod).unwrap(), Some(label::ROLE_MASTER))],

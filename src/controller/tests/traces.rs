@@ -16,7 +16,7 @@ async fn the_steps_of_a_pass_are_told_and_no_password_is() {
     let subscriber = tracing_subscriber::registry().with(traces.layer());
     let api = cluster(&json!({ "auth": {} }));
     let context = Arc::new(operator(&api));
-    let pipeline = context.caches.full_pipelines.get("tea", "oolong").unwrap();
+    let pipeline = context.caches.pipelines.get("tea", "oolong").unwrap();
     {
         let _guard = tracing::subscriber::set_default(subscriber);
         reconcile(pipeline, context).await.unwrap();

@@ -35,11 +35,7 @@ async fn a_switch_is_followed_without_a_turn_and_the_whole_pass_waits_for_one() 
 async fn a_dropped_reconcile_does_not_continue_in_its_task() {
     let api = cluster(&json!({}));
     let (context, (namespace, name)) = (Arc::new(operator(&api)), key());
-    let pipeline = context
-        .caches
-        .full_pipelines
-        .get(&namespace, &name)
-        .unwrap();
+    let pipeline = context.caches.pipelines.get(&namespace, &name).unwrap();
     let start = || reconcile_in_task(Arc::clone(&pipeline), Arc::clone(&context));
     let long = Duration::from_mins(1);
     let busy = context.turns.acquire().await.unwrap();

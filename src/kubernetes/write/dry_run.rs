@@ -53,10 +53,7 @@ impl Writer<'_> {
         };
         let claims = Api::<PersistentVolumeClaim>::namespaced(self.client.clone(), self.namespace);
         let rejected = rejection(claims.create(&parameters, claim).await.err())?;
-        let old = self
-            .caches
-            .full_claims
-            .get(self.namespace, &claim.name_any());
+        let old = self.caches.claims.get(self.namespace, &claim.name_any());
         let freed = old.map(|it| quota::of_claim(&it)).unwrap_or_default();
         Ok(judge(
             rejected.as_deref(),

@@ -48,7 +48,7 @@ impl Writer<'_> {
             "spec": { "resources": { "requests": { "storage": size } } },
         }));
         let claim = self.claims().patch(name, &managed(), &patch).await?;
-        self.caches.full_claims.remember_changed(claim);
+        self.caches.claims.remember_changed(claim);
         Ok(())
     }
 
@@ -62,7 +62,7 @@ impl Writer<'_> {
         let annotations = json!({ (label::GROWN_MEMORY): limit });
         let patch = Patch::Merge(json!({ "metadata": { "uid": uid, "annotations": annotations } }));
         let claim = self.claims().patch(name, &managed(), &patch).await?;
-        self.caches.full_claims.remember_changed(claim);
+        self.caches.claims.remember_changed(claim);
         Ok(())
     }
 
@@ -76,7 +76,7 @@ impl Writer<'_> {
         let annotations = json!({ (label::SUPERSEDED): is_set.then_some("true") });
         let patch = Patch::Merge(json!({ "metadata": { "uid": uid, "annotations": annotations } }));
         let claim = self.claims().patch(name, &managed(), &patch).await?;
-        self.caches.full_claims.remember_changed(claim);
+        self.caches.claims.remember_changed(claim);
         Ok(())
     }
 
@@ -89,7 +89,7 @@ impl Writer<'_> {
     ) -> kube::Result<()> {
         let deleted = self.claims().delete(name, &exactly(uid, version)).await?;
         if let Some(terminating) = deleted {
-            self.caches.full_claims.remember_changed(terminating);
+            self.caches.claims.remember_changed(terminating);
         }
         Ok(())
     }

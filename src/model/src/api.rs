@@ -1,36 +1,35 @@
 //! The Pipeline API: what a user may write, what the operator answers, and every name and label
 //! that others rely on.
 //!
-//! Pure data. The CRDs are generated from `resource`, with parts from [`spec`] and [`status`]; [`rule`] holds what the API server
-//! checks before the operator ever sees an object, [`directive`] what may stand in a custom
+//! Pure data. The CRDs are generated from [`Pipeline`] and [`ShardedPipeline`], with parts from [`spec`] and [`status`]; [`rule`]
+//! holds what the API server checks before the operator ever sees an object, [`directive`] what may stand in a custom
 //! configuration. [`names`] is the only place that spells the names of a Pipeline's objects,
 //! [`image`] the only one that names an image.
 
 pub mod access;
 pub mod cert_manager;
+pub mod condition;
 pub mod crd;
 pub mod defaults;
 pub mod directive;
 pub mod discovery;
-#[doc(hidden)]
 pub mod external;
-#[doc(hidden)]
 pub mod follow;
 pub mod gate;
 pub mod image;
 pub mod label;
-#[doc(hidden)]
 pub mod maintenance;
-#[doc(hidden)]
 pub mod mover;
 pub mod names;
+#[expect(
+    unreachable_pub,
+    reason = "the derive of KubeSchema repeats the type inside a function"
+)]
+mod pipeline;
 pub mod prometheus;
-#[doc(hidden)]
 pub mod quantity;
-mod released;
+pub mod reason;
 pub mod resolved;
-#[doc(hidden)]
-pub mod resource;
 pub mod rights;
 pub mod rule;
 pub(crate) mod schedule;
@@ -48,15 +47,17 @@ pub mod spec;
     reason = "the derive of KubeSchema repeats the type inside a function"
 )]
 pub mod status;
-#[doc(hidden)]
 pub mod yaml;
 
+pub use condition::{ConditionType, Verdict};
 pub use crd::crd_yaml;
-pub use released::condition;
+pub use pipeline::{DataSpec, DukeSpec, Pipeline, PipelineSpec, ServicesSpec};
+pub use reason::Reason;
 pub use shard::{ShardIdentity, ShardSpec, ShardStatus, ShardStep};
+pub use sharded::spec::{ShardedPipeline, ShardedPipelineSpec};
 pub use slots::Slots;
 pub use spec::{
-    DataSpec, DukeSpec, Durability, ExporterSpec, Pipeline, PipelineSpec, PullPolicy,
+    Durability, ExporterSpec, PullPolicy,
     auth::{AuthSpec, Discovery},
     backup::{BackupSpec, ContinuousSpec},
     binding::{BindingSpec, UserBinding},
@@ -68,7 +69,7 @@ pub use spec::{
     monitoring::MonitoringSpec,
     network::{ClientPods, NetworkPolicySpec, NetworkingSpec},
     pod::{DisruptionBudgetSpec, Metadata, PodTemplate},
-    service::{AdditionalService, ServiceOptions, ServiceTarget, ServicesSpec},
+    service::{AdditionalService, ServiceOptions, ServiceTarget},
     storage::{ClaimMetadata, ClaimTemplate, StorageSpec},
     store::StoreSpec,
     tls::{ClientAuth, IssuerRef, Plaintext, TlsSpec},
@@ -78,7 +79,7 @@ pub use status::{
     ArchiveGap, ArchivedFlush, BackupStatus, BackupStoreStatus, BindingReference, DataNode,
     ExternalEndpoint, Failover, FailoverKind, FollowStage, FollowStatus, HeldBackup, LastFailover,
     LastMaster, MemoryStatus, Node, Phase, PipelineStatus, RecoverableRange, StoredBackup,
-    SyncProgress, Timings,
+    SyncProgress, Timings, truth::ConditionStatus,
 };
 
 /// The API group.
@@ -108,3 +109,33 @@ pub const AGENT_PORT: u16 = duke_core::settings::AGENT_PORT;
 pub const DUKE_METRICS_PORT: u16 = 26382;
 /// The port of the metrics exporter.
 pub const METRICS_PORT: u16 = 9121;
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::kubernetes::decode::Decode as _;
+
+    #[test]
+    fn the_fields_of_a_newer_crd_are_written_back() {
+        let mut object = json!(Pipeline::new("shop", PipelineSpec::default()));
+        object["status"] = json!(PipelineStatus::default());
+        for part in ["/spec", "/spec/pipeline", "/spec/duke", "/status"] {
+            object.pointer_mut(part).unwrap()["later"] = json!({ "in": part });
+        }
+        let pipeline = Pipeline::decode_value(&object).unwrap();
+        assert_eq!(json!(pipeline), object);
+        assert_eq!(pipeline.status.unwrap().unknown.len(), 1);
+
+        let mut object = json!(ShardedPipeline::new("shop", ShardedPipelineSpec::default()));
+        object["status"] = json!({ "conditions": [] });
+        for part in ["/spec", "/spec/template", "/status"] {
+            object.pointer_mut(part).unwrap()["later"] = json!([part]);
+        }
+        assert_eq!(
+            json!(ShardedPipeline::decode_value(&object).unwrap()),
+            object
+        );
+    }
+}

@@ -237,7 +237,6 @@ pub fn check(
 }
 
 /// Those of `names` that a certificate is not valid for. Checks neither its issuer nor its dates.
-#[doc(hidden)]
 #[must_use]
 pub fn missing_names(certificate: &Certificate, names: &[String]) -> Vec<String> {
     let own = CertificateDer::from_pem_slice(certificate.chain.as_bytes()).ok();

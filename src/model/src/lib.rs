@@ -1,8 +1,7 @@
 //! What the operator, the plugin and the cluster tests share: the API types, the objects rendered from them, and the client for
 //! servers and Dukes.
 //!
-//! `pipeline_operator` re-exports these modules under the same paths. Items marked `#[doc(hidden)]` are internal to this
-//! workspace and can change in any release.
+//! `pipeline_operator` re-exports these modules under the same paths.
 
 pub mod api;
 pub mod certificate;

@@ -26,7 +26,6 @@ use tokio_rustls::client::TlsStream;
 
 use self::socket::Socket;
 
-#[doc(hidden)]
 pub mod cluster;
 pub mod duke;
 pub mod history;
@@ -59,7 +58,6 @@ pub struct Credentials {
 
 impl Credentials {
     /// How a server is reached that speaks TLS; nothing for others.
-    #[doc(hidden)]
     #[must_use]
     pub fn tls_of(&self, server: SocketAddr) -> Option<&Tls> {
         let tls = self.tls.as_ref();
@@ -155,7 +153,6 @@ impl Error {
     }
 
     /// Whether the server refused the connection because it has reached `maxclients`.
-    #[doc(hidden)]
     #[must_use]
     pub fn is_max_clients(&self) -> bool {
         self.answer()

@@ -20,29 +20,23 @@ use k8s_openapi::{
 };
 
 pub mod agent;
-#[doc(hidden)]
 pub mod announcement;
-#[doc(hidden)]
 pub mod backup;
 pub mod binding;
 pub mod budget;
 pub mod client;
 pub mod deployment;
 pub mod duke_config;
-#[doc(hidden)]
 pub mod follow;
-#[doc(hidden)]
 pub mod gate;
 pub mod hash;
 mod monitoring;
 mod mover;
 pub mod network_policy;
-#[doc(hidden)]
 pub mod one_pod;
 pub mod pod;
 pub mod server_config;
 pub mod service;
-#[doc(hidden)]
 pub mod shard;
 pub mod stateful_set;
 pub mod tls;
@@ -107,7 +101,7 @@ pub struct Objects {
     pub deployment: Deployment,
     /// The password that was made for clients, when the spec asks for one. No pod mounts it.
     pub client: Option<Secret>,
-    /// What applications are told; made by [`binding::secret`].
+    /// What applications are told; made by [`binding::Published::secret`].
     pub binding: Option<Secret>,
     /// What has the pods scraped, where the spec asks for that.
     pub pod_monitor: Option<PodMonitor>,
@@ -119,7 +113,6 @@ pub struct Objects {
 
 impl Objects {
     /// Lists the objects in the order in which they are applied, without disabled budgets.
-    #[doc(hidden)]
     pub fn into_list(self, resolved: &Resolved) -> Vec<Object> {
         let backups = if self.stateful_set.spec.replicas == Some(0) {
             backup::stopped_objects(resolved)
@@ -191,7 +184,7 @@ impl fmt::Debug for Objects {
 }
 
 /// What the objects depend on besides the spec: credentials, and how far each change has progressed.
-#[doc(hidden)]
+#[expect(missing_docs, reason = "the remaining names explain themselves")]
 pub struct State<'a> {
     pub passwords: &'a Passwords,
     pub clients: &'a ClientAccess,
@@ -231,7 +224,7 @@ pub struct State<'a> {
 
 /// How the binding Secret tells applications to authenticate.
 #[derive(Clone, Copy)]
-#[doc(hidden)]
+#[expect(missing_docs, reason = "the remaining names explain themselves")]
 pub struct Binding<'a> {
     pub password: Option<&'a [u8]>,
     pub published: &'a binding::Published,
@@ -274,7 +267,6 @@ pub fn objects(
 }
 
 /// Renders each object of a Pipeline for the given state.
-#[doc(hidden)]
 #[must_use]
 pub fn objects_with(resolved: &Resolved, state: &State<'_>) -> Objects {
     let mut objects = without_gate(resolved, state);

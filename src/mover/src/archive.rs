@@ -18,8 +18,8 @@ mod state;
 use std::time::Duration;
 
 use jiff::Timestamp;
-use pipeline_mover_api::archive::{Config, LISTED_MAX, Options};
-use pipeline_mover_api::{Extended, Failure};
+use pipeline_mover_api::Failure;
+use pipeline_mover_api::archive::{Config, LISTED_MAX};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
@@ -52,16 +52,12 @@ const SEARCH_PAUSE: Duration = Duration::from_millis(200);
 /// How long queued segments may take to reach the store at the end.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(10);
 
-pub(crate) async fn run(
-    config: &Extended<Config, Options>,
-    stop: &CancellationToken,
-) -> anyhow::Result<()> {
+pub(crate) async fn run(config: &Config, stop: &CancellationToken) -> anyhow::Result<()> {
     let state = Shared::new();
     let reader = state.clone();
-    status::spawn(&config.base.listen, move || reader.lock().status())?;
+    status::spawn(&config.listen, move || reader.lock().status())?;
     let archiver = Archiver {
-        config: &config.base,
-        options: &config.extra,
+        config,
         state,
         stop,
         end: CancellationToken::new(),
@@ -75,7 +71,6 @@ pub(crate) async fn run(
 
 struct Archiver<'a> {
     config: &'a Config,
-    options: &'a Options,
     state: Shared,
     /// Cancelled by SIGTERM.
     stop: &'a CancellationToken,
@@ -124,7 +119,7 @@ impl Archiver<'_> {
         };
         tokio::select! {
             loaded = self.load() => loaded,
-            never = sources.track(), if self.options.master.is_some() => never,
+            never = sources.track(), if self.config.options.master.is_some() => never,
             () = self.end.cancelled() => None,
             () = too_late => None,
         }
@@ -142,7 +137,7 @@ impl Archiver<'_> {
     /// Ends the archiver of a group that keeps running, and returns when its queue has had time to drain.
     async fn deadline(&self) {
         self.stop.cancelled().await;
-        if self.options.master.is_some() {
+        if self.config.options.master.is_some() {
             sleep(LINGER).await;
             while !self.state.lock().follows_replica() {
                 sleep(PAUSE_MIN).await;
@@ -177,9 +172,9 @@ impl Archiver<'_> {
         let claimant = Claimant {
             store: &self.config.store,
             owner: &self.config.owner,
-            inherits: self.options.inherits,
-            kept_data: self.options.kept_data.as_deref(),
-            shard: self.options.shard_index,
+            inherits: self.config.options.inherits,
+            kept_data: self.config.options.kept_data.as_deref(),
+            shard: self.config.options.shard_index,
         };
         let destination = claimant.open().await?;
         let store = &destination.store;

@@ -30,11 +30,8 @@ const PARTS_PLANNED: u64 = 5000;
 const UPLOADING_BYTES_MAX: usize = 32 << 20;
 const RECENT_MAX: usize = 10;
 
-pub(crate) async fn run(
-    config: &Config,
-    options: &Options,
-    stop: &CancellationToken,
-) -> Result<Completed, Failure> {
+pub(crate) async fn run(config: &Config, stop: &CancellationToken) -> Result<Completed, Failure> {
+    let options = &config.options;
     let claimant = Claimant {
         store: &config.store,
         owner: &config.owner,

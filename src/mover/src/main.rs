@@ -180,19 +180,16 @@ fn install(folder: &Path) -> io::Result<()> {
     fs::rename(partial, program)
 }
 
-async fn back_up(
-    config: &api::Extended<api::backup::Config, api::backup::Options>,
-    stop: &CancellationToken,
-) -> Result<ExitCode> {
+async fn back_up(config: &api::backup::Config, stop: &CancellationToken) -> Result<ExitCode> {
     use api::backup::Report;
-    let (report, code) = match Box::pin(backup::run(&config.base, &config.extra, stop)).await {
+    let (report, code) = match Box::pin(backup::run(config, stop)).await {
         Ok(completed) => (Report::Completed(Box::new(completed)), ExitCode::SUCCESS),
         Err(failure) => {
             error!("{failure}");
             (Report::Failed(failure), ExitCode::FAILURE)
         }
     };
-    if let Some(file) = &config.base.report_file {
+    if let Some(file) = &config.report_file {
         fs::write(file, serde_json::to_vec(&report)?)
             .with_context(|| format!("cannot write {}", file.display()))?;
     }

@@ -13,8 +13,8 @@ mod shard;
 use std::future::pending;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
-use pipeline_mover_api::restore::{Config, Options};
-use pipeline_mover_api::{Cause, Extended, Failure, Owner};
+use pipeline_mover_api::restore::Config;
+use pipeline_mover_api::{Cause, Failure, Owner};
 use tokio::sync::Semaphore;
 use tokio::time::sleep;
 use tracing::{info, warn};
@@ -60,16 +60,11 @@ impl Restore {
     }
 }
 
-pub(crate) async fn run(config: Extended<Config, Options>) -> anyhow::Result<()> {
-    let Extended {
-        base: config,
-        extra: options,
-        ..
-    } = config;
+pub(crate) async fn run(config: Config) -> anyhow::Result<()> {
     let listen = config.listen;
     let restore = Arc::new(Restore {
+        is_shard: config.options.shard.is_some(),
         config,
-        is_shard: options.shard.is_some(),
         history: format!(
             "{:032x}{:08x}",
             rand::random::<u128>(),
@@ -96,11 +91,11 @@ pub(crate) async fn run(config: Extended<Config, Options>) -> anyhow::Result<()>
         let plan = reader.plan.get();
         let mut coverage = plan.map(|plan| plan.coverage.clone()).unwrap_or_default();
         coverage.slot_map = reader.slot_map.get().cloned().unwrap_or_default();
-        Extended::new(reader.progress().status(plan, &reader.history), coverage)
+        reader.progress().status(plan, &reader.history, coverage)
     })?;
     let mut is_fenced = false;
     let plan = loop {
-        match Box::pin(find(&restore.config, &options, &mut is_fenced)).await {
+        match Box::pin(find(&restore.config, &mut is_fenced)).await {
             Ok(Found::Plan(plan)) => break *plan,
             Ok(Found::SlotMap(slot_map)) => {
                 info!(shards = slot_map.len(), "found the slot map");
@@ -126,16 +121,16 @@ pub(crate) async fn run(config: Extended<Config, Options>) -> anyhow::Result<()>
     pending().await
 }
 
-async fn find(config: &Config, options: &Options, is_fenced: &mut bool) -> Result<Found, Failure> {
-    let Some(heir) = &options.heir else {
-        return Box::pin(find_in(config, options)).await;
+async fn find(config: &Config, is_fenced: &mut bool) -> Result<Found, Failure> {
+    let Some(heir) = &config.options.heir else {
+        return Box::pin(find_in(config)).await;
     };
     let claimant = Claimant {
         store: &config.store,
         owner: heir,
         inherits: true,
         kept_data: None,
-        shard: options.shard.as_ref().map(|it| it.index),
+        shard: config.options.shard.as_ref().map(|it| it.index),
     };
     let destination = claimant.open().await?;
     if !*is_fenced {
@@ -146,7 +141,7 @@ async fn find(config: &Config, options: &Options, is_fenced: &mut bool) -> Resul
         store: destination.config.clone(),
         ..config.clone()
     };
-    let mut found = match (Box::pin(find_in(&config, options)).await, &destination.fork) {
+    let mut found = match (Box::pin(find_in(&config)).await, &destination.fork) {
         // The group had data, so it must not start empty.
         (Err(failure), Some(_)) if failure.cause == Cause::BackupNotFound => {
             let owner = owner::read(&Store::open(claimant.store)?).await?;
@@ -173,9 +168,9 @@ async fn find(config: &Config, options: &Options, is_fenced: &mut bool) -> Resul
     Ok(found)
 }
 
-async fn find_in(config: &Config, options: &Options) -> Result<Found, Failure> {
-    let heir = options.heir.as_ref();
-    let found = match (&options.shard, heir) {
+async fn find_in(config: &Config) -> Result<Found, Failure> {
+    let heir = config.options.heir.as_ref();
+    let found = match (&config.options.shard, heir) {
         (Some(shard), _) => return shard::find(config, shard, heir).await,
         (None, Some(_)) => Plan::for_heir(&Store::open(&config.store)?).await,
         (None, None) => Plan::find(&config.store, &config.target).await,

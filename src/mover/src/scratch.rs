@@ -10,7 +10,7 @@ use anyhow::{Context as _, Result, bail, ensure};
 use pipeline_mover_api::restore::{self, Status, Target};
 use pipeline_mover_api::session::Server;
 use pipeline_mover_api::shard::Shard;
-use pipeline_mover_api::{CONFIG_ENV, Cause, Extended, Group, Listen, STATUS_PATH, Store};
+use pipeline_mover_api::{CONFIG_ENV, Cause, Group, Listen, STATUS_PATH, Store};
 use tokio::net::UnixStream;
 use tokio::process::{Child, Command};
 use tokio::time::sleep;
@@ -148,14 +148,17 @@ impl Scratch {
                 tls_port,
                 status_port,
             },
+            options: restore::Options {
+                heir: None,
+                shard: is_shard.then(|| Shard {
+                    is_own_store: true,
+                    ..Shard::default()
+                }),
+            },
         };
-        let (mut options, mut shard) = (restore::Options::default(), Shard::default());
-        shard.is_own_store = true;
-        options.shard = is_shard.then_some(shard);
-        let extended = Extended::new(&config, options);
         let mut command = Command::new(env::current_exe()?);
         command.arg("restore").kill_on_drop(true);
-        command.env(CONFIG_ENV, serde_json::to_string(&extended)?);
+        command.env(CONFIG_ENV, serde_json::to_string(&config)?);
         self.restorer = Some(command.spawn().context("cannot start the restore")?);
         Ok(config.listen)
     }

@@ -8,21 +8,19 @@
 
 use std::{
     io::{self, IsTerminal as _, Write as _},
-    path::{Path, PathBuf},
+    path::PathBuf,
     process::ExitCode,
     time::{Duration, Instant},
 };
 
 use anyhow::{Context as _, anyhow, bail, ensure};
-use clap::FromArgMatches as _;
 use jiff::Timestamp;
 use serde::Serialize;
 use serde_json::json;
 
 use self::{
-    arguments::{Command, Format, LogArguments},
+    arguments::{Arguments, Command, Format, ImportArguments, LogArguments},
     cluster::Cluster,
-    command_line::{Added, ImportOptions, Options},
     coverage::Coverage,
     explain::Explanation,
     history::History,
@@ -31,16 +29,13 @@ use self::{
     screen::Overview,
 };
 use crate::api::yaml;
+use clap::{CommandFactory as _, Parser as _};
 
-pub use self::{arguments::Arguments, command_line::command};
-
-pub mod arguments;
-
+mod arguments;
 mod backup;
 mod backup_job;
 mod chart;
 mod cluster;
-mod command_line;
 mod completion;
 mod coverage;
 mod drill;
@@ -80,43 +75,22 @@ const SOMETHING_LEFT_OUT: u8 = 3;
 /// How long a verb may be silent.
 const SILENCE: Duration = Duration::from_secs(2);
 
-/// Runs a command line that [`command`] has parsed.
+/// The definition of every command and option of `kubectl pipeline`.
+#[must_use]
+pub fn command() -> clap::Command {
+    Arguments::command()
+}
+
+/// Runs the command line of this process.
 ///
 /// # Errors
 /// What is wrong, and what to do about it.
-pub async fn run_matches(matches: &clap::ArgMatches) -> anyhow::Result<ExitCode> {
-    let result = Box::pin(dispatch(matches)).await;
+pub async fn run() -> anyhow::Result<ExitCode> {
+    let result = Box::pin(dispatch(Arguments::parse())).await;
     result.map_err(|it| anyhow!(error::describe(it)))
 }
 
-async fn dispatch(matches: &clap::ArgMatches) -> anyhow::Result<ExitCode> {
-    let Some(added) = Added::read(matches)? else {
-        let arguments = Arguments::from_arg_matches(matches)?;
-        return Box::pin(run_with(arguments, Options::read(matches)?)).await;
-    };
-    let global = |name: &str| matches.get_one::<String>(name).cloned();
-    let cluster = Cluster::open(global("namespace"), global("context")).await?;
-    sharded::check(&cluster, &added).await?;
-    match added {
-        Added::Drill(arguments) => Box::pin(drill::run(&cluster, &arguments)).await,
-        Added::Fleet(arguments) => Box::pin(fleet::run(&cluster, &arguments)).await,
-        Added::Memory(arguments) => Box::pin(memory::run(&cluster, &arguments)).await,
-        Added::Top(arguments) => Box::pin(top::run(&cluster, &arguments)).await,
-        Added::Writes(arguments) => Box::pin(writes::run(&cluster, arguments)).await,
-        Added::Undo(arguments) => Box::pin(undo::run(&cluster, &arguments)).await,
-    }
-    .map(|()| ExitCode::SUCCESS)
-}
-
-/// Does what the arguments say; the exit code tells programs what came of it.
-///
-/// # Errors
-/// What is wrong, and what to do about it.
-pub async fn run(arguments: Arguments) -> anyhow::Result<ExitCode> {
-    Box::pin(run_with(arguments, Options::default())).await
-}
-
-async fn run_with(arguments: Arguments, options: Options) -> anyhow::Result<ExitCode> {
+async fn dispatch(arguments: Arguments) -> anyhow::Result<ExitCode> {
     let Arguments {
         command,
         namespace,
@@ -162,20 +136,22 @@ async fn run_with(arguments: Arguments, options: Options) -> anyhow::Result<Exit
             accept_data_loss(&cluster.await?, &name, &pod, yes).await
         }
         Command::Backup(command) => {
-            Box::pin(backup::run(
-                command,
-                &options,
-                namespace.clone(),
-                context.clone(),
-            ))
-            .await
+            Box::pin(backup::run(command, namespace.clone(), context.clone())).await
         }
         Command::Report { name, file } => write_report(&cluster.await?, name, file).await,
-        Command::Import { file, name, follow } => {
-            return import_from(file.as_deref(), &name, follow, &options.import);
-        }
+        Command::Import(arguments) => return import_from(&arguments),
         Command::Completion => say(completion::PROGRAM),
         Command::Complete { words } => say(&completion::answer(words).await),
+        Command::Drill(arguments) => {
+            let cluster = cluster.await?;
+            sharded::refuse_drill(&cluster, &arguments.name).await?;
+            Box::pin(drill::run(&cluster, &arguments)).await
+        }
+        Command::Fleet(arguments) => Box::pin(fleet::run(&cluster.await?, &arguments)).await,
+        Command::Memory(arguments) => Box::pin(memory::run(&cluster.await?, &arguments)).await,
+        Command::Top(arguments) => Box::pin(top::run(&cluster.await?, &arguments)).await,
+        Command::Writes(arguments) => Box::pin(writes::run(&cluster.await?, arguments)).await,
+        Command::Undo(arguments) => Box::pin(undo::run(&cluster.await?, &arguments)).await,
     }
     .map(|()| ExitCode::SUCCESS)
 }
@@ -342,19 +318,14 @@ fn save_report(report: &Report, name: &str, file: Option<PathBuf>) -> anyhow::Re
 }
 
 /// Prints Pipelines, and what they lack on the standard error. Needs no cluster.
-fn import_from(
-    file: Option<&Path>,
-    name: &str,
-    follow: bool,
-    options: &ImportOptions,
-) -> anyhow::Result<ExitCode> {
+fn import_from(arguments: &ImportArguments) -> anyhow::Result<ExitCode> {
     let request = import::Request {
-        name,
-        follow,
-        shards: options.shards,
-        one_pod: options.one_pod,
+        name: &arguments.name,
+        follow: arguments.follow,
+        shards: arguments.shards,
+        one_pod: arguments.one_pod,
     };
-    let import = import::run(&manifest::read_text(file)?, request)?;
+    let import = import::run(&manifest::read_text(arguments.file.as_deref())?, request)?;
     say(&import.yaml()?)?;
     for hint in import.notes.iter().map(String::as_str).chain(import.hint) {
         writeln!(io::stderr(), "{hint}").context("printing a hint")?;

@@ -5,8 +5,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::ResourceExt as _;
 
 use crate::api::{
-    RecoverableRange,
-    resource::{ConditionType, Pipeline, Reason, ShardedPipeline, Verdict},
+    ConditionType, Pipeline, Reason, RecoverableRange, ShardedPipeline, Verdict,
     shard_backup::{ShardedBackup, ShardedRestore},
 };
 
@@ -45,7 +44,7 @@ pub(crate) fn status(parent: &ShardedPipeline, shards: &[&Pipeline]) -> Option<S
         from: Time(from),
         to: (to < Timestamp::MAX).then_some(Time(to)),
     };
-    Some(with_defaults!(ShardedBackup {
+    Some(ShardedBackup {
         store,
         last_backup: shards
             .iter()
@@ -59,7 +58,7 @@ pub(crate) fn status(parent: &ShardedPipeline, shards: &[&Pipeline]) -> Option<S
             .filter_map(|it| it.status.as_ref()?.backup.as_ref())
             .flat_map(|it| it.held.clone())
             .collect(),
-    }))
+    })
 }
 
 /// The periods in which a shard does not prevent a restore, newest first.

@@ -328,7 +328,7 @@ fn a_condition_names_the_shard_that_needs_attention() {
             )
         });
         let found = verdicts(&parent(&json!({}), &in_stage(stage)), &shards.each_ref());
-        let line = |it: &crate::api::resource::Verdict| {
+        let line = |it: &crate::api::Verdict| {
             format!(
                 "{} {} {}",
                 it.truth.as_str(),

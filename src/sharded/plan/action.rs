@@ -6,7 +6,7 @@ use kube::ResourceExt as _;
 
 use crate::{
     api::{
-        resource::{Pipeline, Reason},
+        Pipeline, Reason,
         sharded::{MigrationStep, ShardedPipelineStatus, StepStage},
     },
     sharded::observation::Notes,

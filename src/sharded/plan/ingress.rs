@@ -11,8 +11,8 @@ use kube::{
 
 use crate::{
     api::{
+        Pipeline,
         label::{self, Component},
-        resource::Pipeline,
     },
     sharded::observation::Observation,
 };

@@ -9,8 +9,7 @@ use kube::ResourceExt as _;
 use super::action::{Plan, Write};
 use crate::{
     api::{
-        label,
-        resource::{ConditionStatus, ConditionType, Pipeline, Reason, Verdict, condition},
+        ConditionStatus, ConditionType, Pipeline, Reason, Verdict, condition, label,
         sharded::ShardedPipelineStatus,
     },
     sharded::observation::Observation,

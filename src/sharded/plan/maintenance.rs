@@ -4,12 +4,8 @@ use kube::ResourceExt as _;
 
 use crate::{
     api::{
-        label,
-        maintenance::growth,
-        resource::{
-            ConditionStatus, ConditionType, Pipeline, PipelineSpec, Reason, ShardedPipeline,
-            Verdict,
-        },
+        ConditionStatus, ConditionType, Pipeline, PipelineSpec, Reason, ShardedPipeline, Verdict,
+        label, maintenance::growth,
     },
     sharded::observation::Observation,
 };
@@ -39,15 +35,8 @@ pub(super) fn initial_memory(
         live.annotations().get(label::GROWN_MEMORY).cloned()
     } else {
         let shards = seen.shards.values();
-        let grown = shards.filter_map(|it| {
-            it.status
-                .as_ref()?
-                .added
-                .maintenance
-                .as_ref()?
-                .memory
-                .clone()
-        });
+        let grown =
+            shards.filter_map(|it| it.status.as_ref()?.maintenance.as_ref()?.memory.clone());
         grown.max_by_key(|it| growth::bytes(Some(it)))
     };
     Some((label::GROWN_MEMORY.to_owned(), limit?))

@@ -10,8 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::layout;
 use crate::{
     api::{
-        FollowStage, Slots,
-        resource::Pipeline,
+        FollowStage, Pipeline, Slots,
         shard::{SHARDS_MAX, ShardStep},
         sharded::{MigrationStep, Resharding, SLOT_MAP, ShardedPipelineStatus, SlotMap, StepStage},
     },
@@ -57,12 +56,10 @@ impl Record {
             }),
             version: map.version,
             shards: map.shards,
-            step: step.map(|step| {
-                with_defaults!(ShardStep {
-                    slots: step.slots.clone(),
-                    from: step.source,
-                    to: step.target,
-                })
+            step: step.map(|step| ShardStep {
+                slots: step.slots.clone(),
+                from: step.source,
+                to: step.target,
             }),
         }
     }
@@ -94,10 +91,10 @@ impl Record {
             ));
             resharding
         });
-        status.slot_map = Some(with_defaults!(SlotMap {
+        status.slot_map = Some(SlotMap {
             version: self.version.saturating_add(1),
             shards: self.shards,
-        }));
+        });
     }
 }
 

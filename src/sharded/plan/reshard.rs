@@ -13,9 +13,8 @@ use super::{
 };
 use crate::{
     api::{
-        Slots,
+        Reason, Slots,
         maintenance::growth,
-        resource::Reason,
         shard_backup::ShardedRestore,
         sharded::{MigrationStep, Resharding, ShardedPipelineStatus, StepStage},
     },
@@ -286,7 +285,7 @@ fn more_max_memory(seen: &Observation, index: u16) -> String {
     if status.is_none_or(|it| it.memory.is_none_or(|it| it.max_memory_bytes.is_none())) {
         return "raise the maxmemory directive, to at most half of the memory limit".to_owned();
     }
-    let grown = status.and_then(|it| it.added.maintenance.as_ref()?.memory.as_ref());
+    let grown = status.and_then(|it| it.maintenance.as_ref()?.memory.as_ref());
     let maintenance = seen.parent.spec.template.maintenance.as_ref();
     let bounds = maintenance.and_then(|it| it.grow_to.as_ref());
     in_template(&Growable::Memory.raise(growth::bytes(grown), bounds))

@@ -7,9 +7,9 @@ use kube::ResourceExt as _;
 use super::{action::Write, ingress, maintenance, record::Record, standby, step};
 use crate::{
     api::{
-        PasswordSecret, ShardSpec, image, label,
+        PasswordSecret, Pipeline, PipelineSpec, ServicesSpec, ShardSpec, ShardedPipeline, image,
+        label,
         names::Names,
-        resource::{Pipeline, PipelineSpec, ServicesSpec, ShardedPipeline},
         shard_backup::RestoreStage,
         sharded::{SLOT_MAP, ShardedPipelineStatus},
     },
@@ -36,10 +36,11 @@ pub(in crate::sharded) fn image(seen: &Observation) -> String {
 pub(in crate::sharded) fn sample(seen: &Observation) -> Pipeline {
     let mut pipeline = Pipeline::new(&seen.shard_name(0), from_template(seen, 0));
     pipeline.metadata.namespace = seen.parent.namespace();
-    pipeline.spec.shard = Some(Box::new(with_defaults!(ShardSpec {
+    pipeline.spec.shard = Some(Box::new(ShardSpec {
         parent: seen.parent.name_any(),
         version: 1,
-    })));
+        ..ShardSpec::default()
+    }));
     pipeline
 }
 
@@ -196,14 +197,15 @@ impl Renderer<'_> {
         let before = live.and_then(|it| it.spec.shard.as_deref());
         let slots = self.record.shards.get(usize::from(index));
         let step = self.record.step.clone();
-        let mut shard = with_defaults!(ShardSpec {
+        let mut shard = ShardSpec {
             parent: parent.name_any(),
             index,
             slots: slots.cloned().unwrap_or_default(),
             step: step.filter(|step| [step.from, step.to].contains(&index)),
             may_update: self.updating == Some(index),
             isolated: ingress::isolated(seen, index),
-        });
+            ..ShardSpec::default()
+        };
         // A step rewrites only its own two shards.
         let unchanged = before.filter(|it| it.slots == shard.slots && it.step == shard.step);
         shard.version = match unchanged {

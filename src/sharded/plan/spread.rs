@@ -7,7 +7,7 @@ use kube::ResourceExt as _;
 
 use super::action::Write;
 use crate::{
-    api::{label, resource::Pipeline, sharded::SPREAD_AT},
+    api::{Pipeline, label, sharded::SPREAD_AT},
     sharded::observation::{Observation, is_ready},
 };
 

@@ -11,9 +11,8 @@ use kube::ResourceExt as _;
 use super::record::{Record, StandbyData};
 use crate::{
     api::{
-        FollowStage, FollowStatus, Promote,
+        ConditionType, FollowStage, FollowStatus, Pipeline, PipelineSpec, Promote, Reason, Verdict,
         follow::AWAITS_FENCE,
-        resource::{ConditionType, Pipeline, PipelineSpec, Reason, Verdict},
         sharded::{ShardedPipelineStatus, ShardedStandby},
     },
     controller::plan::remedy::in_template,
@@ -39,7 +38,10 @@ pub(super) fn begin(seen: &Observation, recovered: Option<&Record>) -> Option<Sh
         Some(_) => return None,
         None => Vec::new(),
     };
-    Some(with_defaults!(ShardedStandby { slot_map }))
+    Some(ShardedStandby {
+        slot_map,
+        ..ShardedStandby::default()
+    })
 }
 
 fn progress(shard: &Pipeline) -> Option<&FollowStatus> {
@@ -66,9 +68,10 @@ pub(super) fn advance(seen: &Observation, status: &mut ShardedPipelineStatus) {
         return;
     };
     if status.standby.is_none() && has_partial_copy(seen) {
-        status.standby = Some(with_defaults!(ShardedStandby {
-            slot_map: map.shards.clone()
-        }));
+        status.standby = Some(ShardedStandby {
+            slot_map: map.shards.clone(),
+            ..ShardedStandby::default()
+        });
     }
     let Some(spec) = &seen.parent.spec.template.standby else {
         status.standby.take_if(|_| !has_partial_copy(seen));

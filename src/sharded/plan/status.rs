@@ -9,20 +9,17 @@ use super::{
 };
 use crate::{
     api::{
-        BindingReference, Phase, Slots,
+        BindingReference, ConditionType, Phase, Pipeline, Reason, Slots, Verdict,
+        condition::{self, Kinds},
         label::{self, Component},
         names::Names,
         quantity,
-        resource::{
-            ConditionType, Pipeline, Reason, Verdict,
-            condition::{self, Kinds},
-            reason::Event,
-        },
+        reason::Event,
         shard_backup::ShardedRestore,
         sharded::ShardedPipelineStatus,
     },
     controller::{
-        plan::{credentials::refused, remedy::in_values},
+        plan::{config::credentials::refused, remedy::in_values},
         resolve::warning,
     },
     sharded::{

@@ -16,8 +16,7 @@ use super::{
 };
 use crate::{
     api::{
-        Slots,
-        resource::Reason,
+        Reason, Slots,
         sharded::{MigrationStep, SLOT_OWNER, StepStage},
     },
     kubernetes::backoff,
@@ -73,7 +72,6 @@ pub(super) fn advance(
         StepStage::Copying => stage.copy(is_desired, plan),
         StepStage::CuttingOver => stage.cut_over(plan),
         StepStage::Moved | StepStage::Saving => stage.secure(plan),
-        _ => None,
     };
     delay.unwrap_or_else(|| Delay::new(Reason::MovingSlots, format!("moving {}", stage.subject())))
 }

@@ -14,11 +14,7 @@ use kube::{
     Api, ResourceExt as _,
     api::{ListParams, Patch, PatchParams},
 };
-use pipeline_model::api::{
-    ExternalEndpoint, PipelineStatus,
-    condition::{self, ConditionType},
-    label,
-};
+use pipeline_model::api::{ConditionType, ExternalEndpoint, PipelineStatus, condition, label};
 use serde_json::json;
 use tempfile::TempDir;
 use tokio::{process::Command, time::Instant};

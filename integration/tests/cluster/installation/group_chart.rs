@@ -3,8 +3,8 @@
 use anyhow::{Context as _, Result, bail, ensure};
 use integration::scene::{Scene, patiently};
 use pipeline_model::{
-    api::{ShardSpec, image, resource::Pipeline},
-    controller::resolve::{Defaults, resolve_spec},
+    api::{Pipeline, ShardSpec, image},
+    controller::resolve::{Defaults, resolve},
 };
 use serde_json::{Value, json};
 use tempfile::TempDir;
@@ -186,14 +186,16 @@ async fn accepted(scene: &Scene, manifests: &str) -> Result<Value> {
     }))?;
     let mut defaults = Defaults::default();
     if template.is_some() {
-        let mut shard = ShardSpec::default();
-        shard.parent = pipeline.metadata.name.take().unwrap_or_default();
-        shard.version = 1;
+        let shard = ShardSpec {
+            parent: pipeline.metadata.name.take().unwrap_or_default(),
+            version: 1,
+            ..ShardSpec::default()
+        };
         pipeline.metadata.name = Some(format!("{}-s0", shard.parent));
         pipeline.spec.shard = Some(shard.into());
         image::SHARDED.clone_into(&mut defaults.redis_image);
     }
-    if let Err(error) = resolve_spec(&pipeline, &defaults) {
+    if let Err(error) = resolve(&pipeline, &defaults) {
         bail!("{error}");
     }
     Ok(group)

@@ -9,7 +9,7 @@ use k8s_openapi::{
     api::{apps::v1::StatefulSet, core::v1::Secret},
 };
 use kube::Api;
-use pipeline_model::api::resource::Pipeline;
+use pipeline_model::api::Pipeline;
 use serde_json::{Value, json};
 
 use crate::{

@@ -8,7 +8,7 @@ use k8s_openapi::api::core::v1::Secret;
 use kube::Api;
 use pipeline_model::render::tls::SOCKET;
 use pipeline_model::{
-    api::resource::{Pipeline, PipelineSpec},
+    api::{Pipeline, PipelineSpec},
     kubernetes::decode::Decode as _,
 };
 use serde_json::{Value, json};

@@ -4,7 +4,7 @@ use jiff::ToSpan as _;
 
 use super::{Facts, Offer, try_out};
 use crate::{
-    api::{ClientAuth, condition::Reason},
+    api::{ClientAuth, Reason},
     certificate::{self, Authority, Certificate, split},
     render::tls::{self, Bundle},
 };

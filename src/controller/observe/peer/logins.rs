@@ -26,7 +26,7 @@ impl Peers {
 
 impl Peer {
     async fn ask_logins(&mut self, caches: &Caches, namespace: &str) {
-        let found = caches.full_pipelines.get(namespace, &self.name);
+        let found = caches.pipelines.get(namespace, &self.name);
         let access = found.and_then(|it| ShardAccess::of(it.0.as_ref().ok()?, caches));
         let Some(ShardAccess { credentials, .. }) = &access else {
             return;

@@ -5,11 +5,7 @@ use pipeline_mover_api::{Cause, Failure, STATUS_PORT, archive::Status, fork};
 
 use super::{Request, verdict};
 use crate::{
-    api::{
-        BackupStatus,
-        mover::Task,
-        resource::{ConditionType, Reason, Verdict, condition},
-    },
+    api::{BackupStatus, ConditionType, Reason, Verdict, condition, mover::Task},
     controller::{memory::Memory, observe::mover::MoverPod, plan::situation::Situation},
 };
 

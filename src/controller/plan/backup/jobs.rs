@@ -10,11 +10,7 @@ use pipeline_mover_api::{
 
 use super::{Request, archive::Archive, verdict};
 use crate::{
-    api::{
-        BackupStatus, StoredBackup, label,
-        mover::Task,
-        resource::{ConditionType, Reason, Verdict},
-    },
+    api::{BackupStatus, ConditionType, Reason, StoredBackup, Verdict, label, mover::Task},
     controller::{
         memory::Memory,
         observe::{

@@ -3,7 +3,7 @@
 use pipeline_mover_api::fork;
 
 use crate::{
-    api::resource::{ConditionType, Reason, Verdict},
+    api::{ConditionType, Reason, Verdict},
     controller::plan::situation::Situation,
 };
 

@@ -18,7 +18,7 @@ use duke_core::settings::Durability;
 
 use super::settings::outcome::Settings;
 use crate::{
-    api::{condition::Reason, directive::value::OURS},
+    api::{Reason, directive::value::OURS},
     controller::{
         observe::{DataPod, MainContainer},
         plan::situation::Situation,

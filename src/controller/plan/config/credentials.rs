@@ -8,7 +8,7 @@
 use self::{application::Users, secret::anyone_runs};
 use super::rotation::{self, Rotation};
 use crate::{
-    api::condition::{ConditionStatus, ConditionType, Reason, Verdict},
+    api::{ConditionStatus, ConditionType, Reason, Verdict},
     controller::{
         observe::Answer,
         plan::{situation::Situation, step::Step},

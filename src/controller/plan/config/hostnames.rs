@@ -18,9 +18,9 @@ use self::obstacle::{Obstacle, pending};
 use super::settings;
 use crate::{
     api::{
+        ConditionType, Reason, Verdict,
         discovery::{Announce, DiscoveryStatus, request::Request},
         label,
-        resource::{ConditionType, Reason, Verdict},
     },
     controller::plan::{
         mode::Change,
@@ -52,7 +52,7 @@ pub(crate) struct Hostnames {
 
 impl Hostnames {
     pub(crate) fn plan(now: &Situation<'_>) -> Self {
-        let record = now.seen.added.discovery.clone();
+        let record = now.seen.status.discovery.clone();
         match &now.wanted.hostnames {
             Some(request) => Self::enable(now, request, record),
             None => Self::disable(now, record),
@@ -172,7 +172,7 @@ impl Hostnames {
 
 /// Keeps the recorded names on the current pods while the spec is not applied. A shard's servers have them in their files.
 pub(crate) fn steps_while_halted(now: &Situation<'_>) -> Vec<Step> {
-    match &now.seen.added.discovery {
+    match &now.seen.status.discovery {
         Some(record) if now.wanted.shard.is_none() => duke_steps(now, Some(record)),
         Some(_) | None => Vec::new(),
     }
@@ -193,10 +193,11 @@ fn desired(now: &Situation<'_>, request: &Request, pods: u16) -> DiscoveryStatus
         )
     };
     let has_sentinel_clients = now.wanted.shard.is_none();
-    with_defaults!(DiscoveryStatus {
+    DiscoveryStatus {
         hosts: (0..pods).map(host).collect(),
         duke_host: has_sentinel_clients.then(|| request.host(&names.duke())),
-    })
+        ..DiscoveryStatus::default()
+    }
 }
 
 /// Clients may keep a withdrawn hostname indefinitely. Its Service therefore lasts as long as the pod's IP address.

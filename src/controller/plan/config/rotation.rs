@@ -16,7 +16,7 @@
 
 use super::credentials::{client::shortcoming, secret::may_write};
 use crate::{
-    api::{access::ClientAccess, condition::Reason, label},
+    api::{Reason, access::ClientAccess, label},
     controller::{
         observe::{Answer, DataPod, DukePod, PodFacts},
         plan::{

@@ -15,12 +15,7 @@ use self::{
 };
 use super::{config_file, settings, synchronous};
 use crate::{
-    api::{
-        MemoryStatus,
-        directive::is_same,
-        gate::Limits,
-        resource::{ConditionType, Reason},
-    },
+    api::{ConditionType, MemoryStatus, Reason, directive::is_same, gate::Limits},
     controller::{
         memory::Memory,
         observe::{DataPod, incident::Incident},

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use duke_core::settings::Encryption;
 
 use crate::{
-    api::{ClientAuth, condition::Reason},
+    api::{ClientAuth, Reason},
     certificate::Certificate,
     render::tls::Bundle,
 };

@@ -6,10 +6,7 @@
 
 use kube::ResourceExt as _;
 
-use crate::api::{
-    maintenance::UpdateStage,
-    resource::{ConditionType, Pipeline, condition},
-};
+use crate::api::{ConditionType, Pipeline, condition, maintenance::UpdateStage};
 
 /// The answer to a group whose update is waiting.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
@@ -42,7 +39,7 @@ impl Member {
     /// `None` for a Pipeline that is being deleted, or is no shard and has no update.
     pub(crate) fn of(pipeline: &Pipeline) -> Option<Self> {
         let (status, shard) = (pipeline.status.as_ref(), pipeline.spec.shard.as_ref());
-        let update = status.and_then(|it| it.added.maintenance.as_ref()?.update.clone());
+        let update = status.and_then(|it| it.maintenance.as_ref()?.update.clone());
         if pipeline.metadata.deletion_timestamp.is_some() || (update.is_none() && shard.is_none()) {
             return None;
         }

@@ -4,9 +4,8 @@ use jiff::SignedDuration;
 
 use crate::{
     api::{
-        PipelineStatus,
+        PipelineStatus, Reason,
         maintenance::{AutomaticUpdate, UpdateStage},
-        resource::Reason,
     },
     controller::{
         observe::PodFacts,
@@ -18,7 +17,7 @@ use crate::{
 const STALL: SignedDuration = SignedDuration::from_mins(15);
 
 fn active<'a>(now: &Situation<'a>) -> Option<&'a AutomaticUpdate> {
-    let state = now.seen.added.maintenance.as_ref()?;
+    let state = now.seen.status.maintenance.as_ref()?;
     state.active_update()
 }
 

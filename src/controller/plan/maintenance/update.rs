@@ -9,9 +9,8 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use super::{Finding, Request, pacing::Turn, progress};
 use crate::{
     api::{
-        MasterUpdateStrategy, PipelineStatus,
+        ConditionType, MasterUpdateStrategy, PipelineStatus, Reason, condition,
         maintenance::{AutomaticUpdate, MaintenanceStatus, UpdateStage, patch},
-        resource::{ConditionType, Reason, condition},
     },
     controller::plan::{
         mode::{Activity, Change},

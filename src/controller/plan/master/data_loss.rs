@@ -14,10 +14,7 @@
 
 use super::rollback;
 use crate::{
-    api::{
-        condition::{ConditionStatus, ConditionType, Reason, Verdict},
-        label,
-    },
+    api::{ConditionStatus, ConditionType, Reason, Verdict, label},
     controller::{
         observe::DataPod,
         plan::{answer::OrderAnswer, one_pod, situation::Situation},

@@ -28,11 +28,11 @@ use super::{
 };
 use crate::{
     api::{
-        FollowStage, FollowStatus, Promote, REDIS_PORT, REDIS_TLS_PORT,
+        ConditionType, FollowStage, FollowStatus, Promote, REDIS_PORT, REDIS_TLS_PORT, Reason,
+        Verdict,
         follow::{Origin, OwnStore, REPLACE, SPENT_STANDBY},
         label,
         mover::Task,
-        resource::{ConditionType, Reason, Verdict},
     },
     controller::{
         observe::DataPod,

@@ -21,8 +21,8 @@ use super::{
 };
 use crate::{
     api::{
-        Failover, FailoverKind, LastMaster, PipelineStatus,
-        condition::{self, ConditionStatus, ConditionType, Reason, Verdict},
+        ConditionStatus, ConditionType, Failover, FailoverKind, LastMaster, PipelineStatus, Reason,
+        Verdict, condition,
     },
     controller::{
         memory::Memory,

@@ -63,16 +63,6 @@ impl Switchover {
         }
     }
 
-    /// What is done meanwhile about pods that have to go. From when a Duke is asked until the order is answered nobody is
-    /// replaced; a master whose pod is being deleted makes way to whoever is best.
-    #[must_use]
-    pub fn before(&self, roll: Roll, memory: &Memory) -> Roll {
-        if self.holds(&roll, memory) {
-            return Roll::Waiting(AWAITED.to_owned());
-        }
-        roll
-    }
-
     /// Whether the rolling update's next step has to wait for the request.
     pub(crate) fn holds(&self, roll: &Roll, memory: &Memory) -> bool {
         let Roll::Step(Step { action, .. }) = roll else {

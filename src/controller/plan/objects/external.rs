@@ -6,10 +6,8 @@ use duke_core::ExternalAddress;
 
 use crate::{
     api::{
-        ExternalEndpoint,
-        access::ClientAccess,
+        ConditionStatus, ConditionType, ExternalEndpoint, Reason, Verdict, access::ClientAccess,
         external::Target,
-        resource::{ConditionStatus, ConditionType, Reason, Verdict},
     },
     certificate::{self, Fault, Purpose},
     controller::plan::{

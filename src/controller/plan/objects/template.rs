@@ -33,12 +33,8 @@ use crate::{
 
 /// Puts the templates that stay in force into the objects as they were drawn; says which kinds of
 /// objects have a newer one waiting.
-pub fn keep(objects: &mut [Object], seen: &Observation) -> Vec<Kind> {
-    keep_unless(false, objects, seen)
-}
-
-/// Like [`keep`]. If an automatic update `renews` the templates, it only reports the kinds.
-pub(super) fn keep_unless(renews: bool, objects: &mut [Object], seen: &Observation) -> Vec<Kind> {
+/// If an automatic update `renews` the templates, it only reports the kinds.
+pub fn keep(renews: bool, objects: &mut [Object], seen: &Observation) -> Vec<Kind> {
     let mut behind = Vec::new();
     for object in &mut *objects {
         let (Some(drawn), Some(asked)) = (template(object), made_for(object)) else {

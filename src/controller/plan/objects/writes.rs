@@ -84,7 +84,7 @@ impl Writes {
         let successor = substitute_interim(now, &mut rendered);
         retention::share_with_volumes(now, &mut rendered);
         let renews = progress::renews_templates(now);
-        let behind = template::keep_unless(renews, &mut rendered, now.seen);
+        let behind = template::keep(renews, &mut rendered, now.seen);
         let holds = Holds::plan(now, &mut rendered, memory);
         let is_live =
             |it: &Object| now.seen.live.get(&it.id()).map(Object::hash) == Some(it.hash());

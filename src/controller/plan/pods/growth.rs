@@ -4,10 +4,7 @@
 
 use self::size::Size;
 use crate::{
-    api::{
-        maintenance::growth::GrowTo,
-        resource::{ConditionType, Reason},
-    },
+    api::{ConditionType, Reason, maintenance::growth::GrowTo},
     controller::{
         memory::Memory,
         plan::{situation::Situation, step::Step},

@@ -80,23 +80,11 @@ impl Roll {
     }
 }
 
-/// Decides on the next pod to replace, if any. Those in `restarts`, by uid, have to start anew
-/// although they are of the wanted revision.
-#[must_use]
-pub fn roll(
-    now: &Situation<'_>,
-    stateful_set: Option<&StatefulSet>,
-    restarts: &BTreeSet<String>,
-    memory: &Memory,
-) -> Roll {
-    select(now, stateful_set, restarts, memory).unwrap_or_else(|Supervised(why)| Roll::Waiting(why))
-}
-
 /// A supervised update has reached the master. The text tells the user how to continue.
 #[derive(Debug)]
 pub(crate) struct Supervised(pub(crate) String);
 
-/// Like [`roll`], but distinguishes an update that waits for a user.
+/// Selects the next pod to replace, if any. `restarts` has the UIDs of pods that need a restart despite a current revision.
 pub(crate) fn select(
     now: &Situation<'_>,
     stateful_set: Option<&StatefulSet>,

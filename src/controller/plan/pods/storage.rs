@@ -4,7 +4,7 @@ use jiff::SignedDuration;
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 
 use crate::{
-    api::{quantity, resource::Reason},
+    api::{Reason, quantity},
     controller::{
         observe::{ClaimFacts, DataPod},
         plan::{

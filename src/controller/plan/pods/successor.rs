@@ -13,7 +13,7 @@ use kube::{Resource as _, ResourceExt as _};
 
 use super::storage;
 use crate::{
-    api::{label::Component, resource::Reason},
+    api::{Reason, label::Component},
     controller::{
         memory::Memory,
         observe::DataPod,

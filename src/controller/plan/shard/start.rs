@@ -8,11 +8,7 @@ use std::time::Duration;
 
 use super::topology::{self, Server, is_behind_placeholder};
 use crate::{
-    api::{
-        Slots,
-        mover::Task,
-        resource::{ConditionType, Reason, Verdict},
-    },
+    api::{ConditionType, Reason, Slots, Verdict, mover::Task},
     controller::{
         memory::Memory,
         observe::{DataPod, MainContainer},
@@ -75,7 +71,7 @@ pub(super) fn finding(now: &Situation<'_>) -> Option<Verdict> {
 
 /// What a client would miss in the slot map of one of the servers.
 fn shortcoming(now: &Situation<'_>) -> Option<String> {
-    let has_names = now.wanted.hostnames.is_some() && now.seen.added.discovery.is_some();
+    let has_names = now.wanted.hostnames.is_some() && now.seen.status.discovery.is_some();
     now.servers().find_map(|(pod, report)| {
         let (name, view) = (&pod.facts.name, Server::of(pod)?.view);
         let nodes = || view.nodes.iter().filter(|it| !it.is_failing);

@@ -3,9 +3,7 @@
 use super::topology::{self, Server, claims};
 use crate::{
     api::{
-        CLUSTER_BUS_PORT, PipelineStatus, ShardStatus,
-        resource::{ConditionType, Reason, Verdict},
-        shard::Shard,
+        CLUSTER_BUS_PORT, ConditionType, PipelineStatus, Reason, ShardStatus, Verdict, shard::Shard,
     },
     controller::plan::{
         master::follow::{restore_slot_map, source_slot_map},
@@ -25,7 +23,7 @@ pub(crate) fn show(status: &mut PipelineStatus, now: &Situation<'_>) {
         .shard
         .as_ref()
         .is_some_and(|it| it.update_pending);
-    status.shard = Some(Box::new(with_defaults!(ShardStatus {
+    status.shard = Some(Box::new(ShardStatus {
         identities: topology::identities(now),
         slots: master.map(|it| it.node.slots.clone()),
         duke_version: duke_version(now),
@@ -36,7 +34,7 @@ pub(crate) fn show(status: &mut PipelineStatus, now: &Situation<'_>) {
         cluster_state: master.and_then(state).map(str::to_owned),
         restore_slot_map: restore_slot_map(now),
         source_slot_map: source_slot_map(now),
-    })));
+    }));
 }
 
 /// The oldest version of the slot map among the running Dukes, if all of them answer.

@@ -63,11 +63,11 @@ pub(super) fn identities(now: &Situation<'_>) -> Vec<ShardIdentity> {
                 .find(|it| runs && it.pod == *name && it.address == address)?
                 .id
         };
-        Some(with_defaults!(ShardIdentity {
+        Some(ShardIdentity {
             pod: name.clone(),
             id: id.clone(),
             address,
-        }))
+        })
     };
     now.seen.data.iter().filter_map(identity).collect()
 }

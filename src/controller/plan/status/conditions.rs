@@ -2,11 +2,8 @@
 
 use crate::{
     api::{
-        FollowStage, PipelineStatus,
-        resource::{
-            ConditionStatus, ConditionType, Reason, Verdict,
-            condition::{self, Kinds, Role, Rule},
-        },
+        ConditionStatus, ConditionType, FollowStage, PipelineStatus, Reason, Verdict,
+        condition::{self, Kinds, Role, Rule},
     },
     controller::plan::{mode::Activity, situation::Situation},
 };

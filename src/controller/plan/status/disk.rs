@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::{
-    api::resource::Reason,
+    api::Reason,
     controller::{
         memory::Memory,
         observe::{DataPod, incident::Incident},

@@ -2,10 +2,7 @@
 
 use super::resources::of_finding;
 use crate::{
-    api::{
-        image::support_warning,
-        resource::{ConditionType, Reason, Verdict},
-    },
+    api::{ConditionType, Reason, Verdict, image::support_warning},
     controller::plan::situation::Situation,
 };
 

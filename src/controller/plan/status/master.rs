@@ -2,10 +2,7 @@
 
 use super::{Decisions, failover, figures, pods};
 use crate::{
-    api::{
-        Phase,
-        resource::{ConditionStatus, ConditionType, Reason, Verdict},
-    },
+    api::{ConditionStatus, ConditionType, Phase, Reason, Verdict},
     controller::{
         memory::Memory,
         plan::{

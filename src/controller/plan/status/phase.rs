@@ -3,11 +3,8 @@
 use super::failover;
 use crate::{
     api::{
-        Phase, PipelineStatus,
-        condition::Reason as Released,
-        resource::{
-            ConditionStatus, ConditionType, Reason, Verdict, condition::Role, reason::Ends,
-        },
+        ConditionStatus, ConditionType, Phase, PipelineStatus, Reason, Verdict, condition::Role,
+        reason::Ends,
     },
     controller::plan::{
         mode::{Activity, Halt},
@@ -141,24 +138,6 @@ fn rank(verdict: &Verdict) -> u8 {
         kind => kind.rank().unwrap_or(u8::MAX),
     }
 }
-
-/// Some reasons that last until a user acts. The operator itself reads the table of reasons.
-pub const FOR_A_PERSON: [Released; 14] = [
-    Released::Blocked,
-    Released::CertificateUnusable,
-    Released::Contested,
-    Released::CredentialsRefused,
-    Released::DirectiveRefused,
-    Released::ForeignObject,
-    Released::InvalidSpec,
-    Released::NeedsDecision,
-    Released::PasswordUnusable,
-    Released::PodsStuck,
-    Released::RestartNeeded,
-    Released::SecretChanged,
-    Released::SecretLost,
-    Released::UserRefused,
-];
 
 /// Whether nothing is missing but what a person has to do, who wakes us by doing it.
 #[must_use]

@@ -8,10 +8,7 @@ use k8s_openapi::api::apps::v1::Deployment;
 
 use super::{Decisions, disk};
 use crate::{
-    api::{
-        label,
-        resource::{ConditionType, Reason, Verdict},
-    },
+    api::{ConditionType, Reason, Verdict, label},
     controller::{
         memory::Memory,
         observe::{Hindrance, MainContainer, PodFacts},

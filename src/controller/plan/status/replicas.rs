@@ -2,7 +2,7 @@
 
 use super::figures;
 use crate::{
-    api::resource::{ConditionType, Reason, Verdict},
+    api::{ConditionType, Reason, Verdict},
     controller::{
         observe::DataPod,
         plan::{one_pod, situation::Situation},

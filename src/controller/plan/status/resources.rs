@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::disk;
 use crate::{
-    api::resource::{ConditionType, Reason, Verdict},
+    api::{ConditionType, Reason, Verdict},
     controller::{
         memory::Memory,
         observe::{Answer, DataPod, incident::Incident},

@@ -6,9 +6,9 @@
 
 use std::collections::BTreeSet;
 
-pub use crate::controller::plan::master::membership::crowd::{Crowd, has_room};
+use crate::controller::plan::master::membership::crowd::Crowd;
 use crate::{
-    api::condition::{ConditionStatus, ConditionType, Reason, Verdict},
+    api::{ConditionStatus, ConditionType, Reason, Verdict},
     controller::{
         observe::PodFacts,
         plan::situation::{Situation, majority},

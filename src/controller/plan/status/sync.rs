@@ -4,10 +4,7 @@ use std::time::Duration;
 
 use super::{disk, resources};
 use crate::{
-    api::{
-        SyncProgress,
-        resource::{ConditionStatus, ConditionType, Reason, Verdict},
-    },
+    api::{ConditionStatus, ConditionType, Reason, SyncProgress, Verdict},
     controller::{
         memory::Memory,
         observe::{DataPod, incident::Incident},

@@ -5,9 +5,8 @@
 use super::figures;
 use crate::{
     api::{
-        Phase,
+        ConditionType, Phase, Reason, Verdict,
         gate::{self, Mode},
-        resource::{ConditionType, Reason, Verdict},
     },
     controller::plan::{
         config::synchronous::{Synchronous, Wait, is_announced},

@@ -8,9 +8,7 @@ use serde_json::{Value, json};
 
 use super::scene::{Scene, data_pod, node};
 use crate::{
-    api::{
-        Phase, RecoverableRange, ShardSpec, label, mover::Task, resource::Pipeline, shard::Shard,
-    },
+    api::{Phase, Pipeline, RecoverableRange, ShardSpec, label, mover::Task, shard::Shard},
     controller::{
         observe::{
             Answer, Hindrance, MainContainer,
@@ -23,7 +21,7 @@ use crate::{
             step::{Action, Removal},
         },
         report::event,
-        resolve::{Defaults, resolve_spec},
+        resolve::{Defaults, resolve},
     },
     kubernetes::{decode::Decode as _, kind::Object},
     redis_client::Error,
@@ -365,7 +363,7 @@ fn suspended_backups_are_never_overdue() {
         let pipeline = Pipeline::decode_value(
             &json!({ "metadata": { "name": "tea" }, "spec": { "backup": backup } }),
         );
-        let resolved = resolve_spec(&pipeline.unwrap(), &Defaults::default()).unwrap();
+        let resolved = resolve(&pipeline.unwrap(), &Defaults::default()).unwrap();
         let scene = &mut scene(false);
         let store = request(scene).store.clone();
         *request(scene) = Request {

@@ -9,9 +9,7 @@ use crate::controller::{
     memory::{AcceptedMove, Attempt, Setting},
     observe::{Hindrance, Phase},
     plan::{
-        disruption::may_be_evicted,
-        roll::hand_over,
-        scale,
+        pods::{disruption::may_be_evicted, roll::hand_over, scale},
         situation::Situation,
         step::{Action, Removal},
     },
@@ -302,7 +300,7 @@ fn nothing_is_rolled_before_the_new_template_was_seen() {
         .unwrap()
         .clone();
     live.metadata.generation = Some(2);
-    let object = crate::controller::object::Object::StatefulSet(std::sync::Arc::new(live));
+    let object = crate::kubernetes::kind::Object::StatefulSet(std::sync::Arc::new(live));
     scene.seen.live.insert(object.id(), object);
     assert_eq!(scene.steps(), [""; 0]);
 }

@@ -5,15 +5,14 @@ use std::{collections::BTreeMap, time::Duration};
 use super::scene::{Scene, follower, node};
 use crate::{
     api::{
-        Phase,
+        ConditionType, Phase, Reason,
         access::{ClientAccess, Logins},
-        condition::{ConditionType, Reason},
         names::Names,
     },
     controller::{
         client_access::Decision,
         memory::Memory,
-        plan::{credentials::client::is_master_silent, situation::Situation},
+        plan::{config::credentials::client::is_master_silent, situation::Situation},
         report::event,
     },
     render::client,

@@ -8,9 +8,11 @@ use crate::{
         memory::{Attempt, Setting},
         observe::{Answer, Phase},
         plan::{
-            config_file::{ConfigFile, decide},
-            disruption::may_be_evicted,
-            settings::Settings,
+            config::{
+                config_file::{ConfigFile, decide},
+                settings::Settings,
+            },
+            pods::disruption::may_be_evicted,
             situation::Situation,
         },
     },

@@ -1,7 +1,7 @@
 //! A replica that has failed to apply commands becomes master only if it has the last copy.
 
 use super::scene::{Scene, blank, follower, orphan, restarted};
-use crate::{controller::plan::order::switchover::PATIENCE, redis_client::node::NodeReport};
+use crate::{controller::plan::master::switchover::PATIENCE, redis_client::node::NodeReport};
 
 fn diverged(mut report: NodeReport) -> NodeReport {
     "6.2.0".clone_into(&mut report.version);

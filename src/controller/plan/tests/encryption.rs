@@ -6,16 +6,15 @@ use duke_core::settings::Encryption;
 
 use super::scene::{Scene, node};
 use crate::{
-    api::{
-        ClientAuth, Phase,
-        condition::{ConditionType, Reason},
-    },
+    api::{ClientAuth, ConditionType, Phase, Reason},
     certificate::Certificate,
     controller::plan::{
-        settings::encryption,
+        config::{
+            settings::encryption,
+            tls::{Offer, Wish},
+        },
         situation::Situation,
         step::Action,
-        tls::{Offer, Wish},
     },
     kubernetes::kind::{Kind, Object, ObjectId},
     redis_client::node::Role,

@@ -7,7 +7,7 @@ use serde_json::json;
 
 use super::scene::Scene;
 use crate::{
-    api::{Phase, condition::ConditionType, label},
+    api::{ConditionType, Phase, label},
     controller::plan::{Plan, step::Action},
     kubernetes::{decode::Decode as _, kind::Object},
 };

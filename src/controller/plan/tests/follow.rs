@@ -12,15 +12,13 @@ use super::scene::{
 };
 use crate::{
     api::{
-        Durability, FollowStage as Stage, FollowStatus, Phase, Promote, SourceSpec, StoreSpec,
-        condition::{self, ConditionType},
-        follow::Origin,
-        mover::Task,
+        ConditionType, Durability, FollowStage as Stage, FollowStatus, Phase, Promote, SourceSpec,
+        StoreSpec, condition, follow::Origin, mover::Task,
     },
     controller::{
         memory::Memory,
         observe::{Answer, mover::MoverPod},
-        plan::{LATER, disruption, selection::Selection, situation::Situation, step::Action},
+        plan::{LATER, pods::disruption, selection::Selection, situation::Situation, step::Action},
     },
     kubernetes::kind::Object,
     redis_client::node::NodeReport,

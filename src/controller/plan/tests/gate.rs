@@ -7,7 +7,7 @@ use crate::{
     controller::{
         observe::{ClaimFacts, MainContainer},
         plan::{
-            disruption::{may_be_evicted, may_lose, removal},
+            pods::disruption::{may_be_evicted, may_lose, removal},
             situation::Situation,
             step::Removal,
         },

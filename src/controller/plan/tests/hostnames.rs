@@ -11,8 +11,7 @@ use super::{
 };
 use crate::{
     api::{
-        ClientAuth, Phase,
-        condition::ConditionType,
+        ClientAuth, ConditionType, Phase,
         discovery::{Announce, request::Request},
         label,
     },
@@ -20,9 +19,11 @@ use crate::{
     controller::{
         observe::Answer,
         plan::{
-            config::hostnames::Hostnames,
+            config::{
+                hostnames::Hostnames,
+                tls::{Offer, Wish},
+            },
             situation::Situation,
-            tls::{Offer, Wish},
         },
     },
     kubernetes::{decode::Decode as _, kind::Object},
@@ -91,7 +92,7 @@ fn sent(scene: &mut Scene) -> Vec<String> {
 fn decide(scene: &mut Scene) -> Hostnames {
     let now = Situation::of(&scene.wanted, &scene.seen);
     let decided = Hostnames::plan(&now);
-    scene.seen.added.discovery.clone_from(&decided.record);
+    scene.seen.status.discovery.clone_from(&decided.record);
     decided
 }
 
@@ -229,7 +230,7 @@ fn names_follow_pods_also_with_an_invalid_spec_and_survive_other_trouble() {
     assert!(halted[0].contains("10.0.0.1:6379=pod-tea-2.n.svc"));
 
     scene.wanted.hostnames = request;
-    scene.seen.added.discovery = None;
+    scene.seen.status.discovery = None;
     assert_eq!(sent(&mut scene), [""; 0], "a lost status withdraws nothing");
 }
 
@@ -238,7 +239,7 @@ fn a_withdrawn_name_resolves_until_its_pod_is_replaced() {
     let mut scene = announcing();
     scene.wanted.hostnames = None;
     assert_eq!(sent(&mut scene), ["none"; 3]);
-    assert_eq!(scene.seen.added.discovery, None);
+    assert_eq!(scene.seen.status.discovery, None);
     let uid = "uid-of-pipeline-tea-1";
     assert_eq!(decide(&mut scene).services[&1].as_deref(), Some(uid));
     add_service(&mut scene, 1, 60, Some(uid));
@@ -270,7 +271,7 @@ fn shards_never_prefer_a_hostname_that_a_server_lacks() {
     scene.seen.peers.shards[0].announce = Some(Announce::Hostname);
 
     scene.wanted.hostnames = None;
-    let record = |scene: &Scene| Some(scene.seen.added.discovery.as_ref()?.announce);
+    let record = |scene: &Scene| Some(scene.seen.status.discovery.as_ref()?.announce);
     assert_eq!(set(&mut scene), [format!("{ENDPOINT_TYPE} ip")]);
     assert_eq!(record(&scene), Some(Announce::Hostname));
     servers_have(&mut scene, ENDPOINT_TYPE, |_| "ip".to_owned());

@@ -2,10 +2,7 @@
 
 use super::scene::Scene;
 use crate::{
-    api::{
-        PipelineStatus,
-        resource::{ConditionType, Reason, Verdict, condition},
-    },
+    api::{ConditionType, PipelineStatus, Reason, Verdict, condition},
     controller::memory::{Attempt, Setting},
 };
 

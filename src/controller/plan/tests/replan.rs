@@ -4,12 +4,11 @@ use std::time::Duration;
 
 use super::scene::{Scene, Traced, blank, follower, master};
 use crate::{
+    api::PipelineStatus,
     controller::{
         memory::Memory,
         observe::Observation,
-        plan::{
-            Plan, Render, Requirements, Settled, plan_and_settle, plan_objects, replan, stages,
-        },
+        plan::{Plan, Render, Requirements, Settled, plan_objects, replan, stages},
     },
     redis_client::node::{NodeReport, Unwritten},
 };
@@ -41,7 +40,13 @@ fn apart_from_objects(memory: &Memory) -> String {
     format!("{rest:?}")
 }
 
-/// The planner for all tests. It stores the added status fields at once.
+pub(super) fn copy_decisions(from: &PipelineStatus, to: &mut PipelineStatus) {
+    to.maintenance.clone_from(&from.maintenance);
+    to.discovery.clone_from(&from.discovery);
+    to.defaults.clone_from(&from.defaults);
+}
+
+/// The planner for all tests. It stores the decisions of the status at once.
 ///
 /// Whenever the objects are up to date, it also runs a poll, which must return the same and remember the same.
 pub(super) fn plan(
@@ -51,23 +56,23 @@ pub(super) fn plan(
     memory: &mut Memory,
 ) -> Plan {
     let mut polled = memory.clone();
-    let (whole, added, settled) = plan_objects(wanted, seen, renderer, memory);
+    let (whole, settled) = plan_objects(wanted, seen, renderer, memory);
     if let Some(settled) = settled {
         let seen = outlined(wanted, seen, &settled);
         let repeated = stages(wanted, &seen, &mut polled, |now, selection, _, input, _| {
             settled.writes(now, &input, selection.size).ok_or(())
         });
-        let (repeated, repeated_added) = repeated.expect("the outline changes what is rendered");
+        let repeated = repeated.expect("the outline changes what is rendered");
         // Steps are always planned again, from the whole objects.
         if repeated.steps.is_empty() || whole.steps.is_empty() {
             assert_eq!(
-                (&repeated, &repeated_added, apart_from_objects(&polled)),
-                (&whole, &added, apart_from_objects(memory)),
+                (&repeated, apart_from_objects(&polled)),
+                (&whole, apart_from_objects(memory)),
                 "a stage needs more than the outline"
             );
         }
     }
-    seen.added = added;
+    copy_decisions(&whole.status, &mut seen.status);
     whole
 }
 
@@ -116,8 +121,8 @@ fn a_poll_is_the_whole_plan_unless_that_changes_something() {
         let mut scene = Scene::settled(3, 3);
         scene.seen.status = scene.plan().status;
         let renderer = Traced(scene.seen.live.values().cloned().collect());
-        let (.., settled) =
-            plan_and_settle(&scene.wanted, &scene.seen, &renderer, &mut scene.memory);
+        let (_, settled) =
+            super::super::plan(&scene.wanted, &scene.seen, &renderer, &mut scene.memory);
         let settled = settled.unwrap();
         change(&mut scene);
         let (seen, mut memory) = (
@@ -133,11 +138,7 @@ fn a_poll_is_the_whole_plan_unless_that_changes_something() {
             );
         }
         let whole = scene.plan();
-        assert_eq!(
-            whole.is_idle(&scene.seen.added, &scene.seen, &scene.memory),
-            is_idle,
-            "{what}"
-        );
+        assert_eq!(whole.is_idle(&scene.seen, &scene.memory), is_idle, "{what}");
         assert_eq!(poll, is_idle.then_some(whole), "{what}");
     }
 }
@@ -148,7 +149,7 @@ fn a_poll_notices_a_deadline() {
     scene.seen.status = scene.plan().status;
     scene.memory.stale_files_since = Some(scene.seen.time);
     let renderer = Traced(scene.seen.live.values().cloned().collect());
-    let (.., settled) = plan_and_settle(&scene.wanted, &scene.seen, &renderer, &mut scene.memory);
+    let (_, settled) = super::super::plan(&scene.wanted, &scene.seen, &renderer, &mut scene.memory);
     let settled = settled.unwrap();
     assert!(replan(&scene.wanted, &scene.seen, &settled, &mut scene.memory).is_some());
     scene.seen.time += Duration::from_secs(1);

@@ -5,7 +5,13 @@ use crate::{
     api::Durability,
     controller::{
         observe::{ClaimFacts, Hindrance, MainContainer, VolumeFacts},
-        plan::{SOON, config_file, scale, settings::Settings, situation::Situation, step::Action},
+        plan::{
+            SOON,
+            config::{config_file, settings::Settings},
+            pods::scale,
+            situation::Situation,
+            step::Action,
+        },
     },
     redis_client::node::NodeReport,
     render::server_config::Files,

@@ -15,15 +15,19 @@ use k8s_openapi::api::{
 };
 
 use crate::{
-    api::{self, Durability, PipelineStatus, label, names::Names, resource::ConditionType},
+    api::{self, ConditionType, Durability, PipelineStatus, label, names::Names},
     controller::{
         client_access::{binding::Bindings, overwritten::PasswordHistory},
         memory::Memory,
         observe::{Answer, DataPod, DukePod, MainContainer, Observation, Phase, peer::Peers},
         plan::{
             Halt, Kept, Plan, Render, RenderInput, RenderSlices, Requirements,
-            config_file::ConfigFile, credentials::PasswordStatus, halt, mode::Activity,
-            roles::Endpoints, step::Action, tests::replan::plan,
+            config::{config_file::ConfigFile, credentials::PasswordStatus},
+            halt,
+            master::roles::Endpoints,
+            mode::Activity,
+            step::Action,
+            tests::replan::plan,
         },
     },
     kubernetes::kind::{Kind, Object, ObjectId},
@@ -182,7 +186,6 @@ impl Scene {
             encryption: None,
         };
         let seen = Observation {
-            added: api::resource::AddedStatus::default(),
             at: Instant::now(),
             time: Timestamp::from_second(1_000).unwrap(),
             spec_generation: Some(1),
@@ -481,8 +484,7 @@ impl Scene {
     }
 
     /// A condition of the plan's status, as reason and message, and the phase.
-    pub(super) fn said(&mut self, kind: impl Into<ConditionType>) -> (String, String, api::Phase) {
-        let kind = kind.into();
+    pub(super) fn said(&mut self, kind: ConditionType) -> (String, String, api::Phase) {
         let status = self.plan().status;
         let mut all = status.conditions.into_iter();
         let found = all.find(|known| known.type_ == kind.as_str()).unwrap();

@@ -6,10 +6,7 @@ use super::scene::{
     version,
 };
 use crate::{
-    api::{
-        PipelineStatus,
-        condition::{self, ConditionStatus, ConditionType, Reason, Verdict},
-    },
+    api::{ConditionStatus, ConditionType, PipelineStatus, Reason, Verdict, condition},
     controller::{
         observe::{Answer, MainContainer},
         plan::{Plan, situation::Situation, step::Action},

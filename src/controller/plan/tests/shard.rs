@@ -5,8 +5,8 @@ use std::{net::SocketAddr, time::Duration};
 use super::scene::{Scene, blank, follower, master, orphan, restarted};
 use crate::{
     api::{
-        FollowStage, FollowStatus, Phase, ShardIdentity, ShardSpec, ShardStep,
-        condition::ConditionType, shard::Shard,
+        ConditionType, FollowStage, FollowStatus, Phase, ShardIdentity, ShardSpec, ShardStep,
+        shard::Shard,
     },
     controller::{
         observe::{
@@ -14,7 +14,7 @@ use crate::{
             peer::{Peer, PeerServer, Survey},
         },
         plan::{
-            disruption::may_be_evicted,
+            pods::disruption::may_be_evicted,
             shard::survey,
             situation::Situation,
             step::{Action, Step, cluster::Verb},
@@ -97,18 +97,17 @@ fn spec(scene: &mut Scene) -> &mut ShardSpec {
 }
 
 fn as_shard(mut scene: Scene) -> Scene {
-    let spec = with_defaults!(ShardSpec {
+    let spec = ShardSpec {
         parent: "shop".to_owned(),
         slots: "0-99".parse().unwrap(),
         version: 1,
-    });
+        ..ShardSpec::default()
+    };
     scene.wanted.shard = Some(Shard { spec });
-    let identity = |id: &str| {
-        with_defaults!(ShardIdentity {
-            pod: id.to_owned(),
-            id: id.to_owned(),
-            address: String::new(),
-        })
+    let identity = |id: &str| ShardIdentity {
+        pod: id.to_owned(),
+        id: id.to_owned(),
+        address: String::new(),
     };
     scene.seen.peers.shards = vec![Peer {
         name: "shop-s1".to_owned(),
@@ -142,11 +141,11 @@ fn restarted_with(report: &NodeReport) -> Scene {
 }
 
 fn open_step(scene: &mut Scene) {
-    spec(scene).step = Some(with_defaults!(ShardStep {
+    spec(scene).step = Some(ShardStep {
         slots: "90-99".parse().unwrap(),
         from: 0,
         to: 1,
-    }));
+    });
 }
 
 /// The cluster commands of the plan, as `name pod arguments`.

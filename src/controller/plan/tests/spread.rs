@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::scene::Scene;
 use crate::{
-    api::condition::{self, ConditionType},
+    api::{ConditionType, condition},
     controller::plan::{situation::Situation, status::spread::crowded},
 };
 

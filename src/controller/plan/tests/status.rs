@@ -3,9 +3,8 @@
 use super::scene::{Scene, blank, duke_pod, follower, last_master, master, node, syncing};
 use crate::{
     api::{
-        Node, Phase,
-        access::ClientAccess,
-        condition::{self, ConditionStatus, ConditionType, Reason, Verdict},
+        ConditionStatus, ConditionType, Node, Phase, Reason, Verdict, access::ClientAccess,
+        condition,
     },
     controller::{
         client_access::Decision,

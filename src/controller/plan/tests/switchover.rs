@@ -6,8 +6,7 @@ use super::scene::{Scene, blank, syncing};
 use crate::{
     api::label,
     controller::plan::{
-        order::{OrderAnswer, switchover::PATIENCE},
-        roll::hand_over::FAILOVER_PAUSE,
+        answer::OrderAnswer, master::switchover::PATIENCE, pods::roll::hand_over::FAILOVER_PAUSE,
     },
 };
 

@@ -17,8 +17,11 @@ use crate::{
             gate::{Bypass, GateReport},
         },
         plan::{
-            Settled, config::synchronous::Synchronous, config_file, pods::disruption::may_lose,
-            situation::Situation, step::Action,
+            Settled,
+            config::{config_file, synchronous::Synchronous},
+            pods::disruption::may_lose,
+            situation::Situation,
+            step::Action,
         },
     },
     kubernetes::kind::Object,

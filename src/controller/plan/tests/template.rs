@@ -12,10 +12,7 @@ use k8s_openapi::{
 
 use super::scene::Scene;
 use crate::{
-    api::{
-        condition::{ConditionType, Reason},
-        label,
-    },
+    api::{ConditionType, Reason, label},
     controller::plan::objects::template::keep,
     kubernetes::kind::{Kind, Object},
 };
@@ -67,7 +64,7 @@ fn upgrade(before: Vec<Object>, mut now: Vec<Object>) -> (Vec<Object>, Vec<Kind>
     let mut scene = Scene::settled(3, 3);
     scene.seen.status.observed_generation = scene.seen.spec_generation;
     scene.seen.live = before.into_iter().map(|one| (one.id(), one)).collect();
-    let behind = keep(&mut now, &scene.seen);
+    let behind = keep(false, &mut now, &scene.seen);
     (now, behind)
 }
 
@@ -154,7 +151,7 @@ fn objects_of_a_version_without_annotations_roll_nobody() {
     scene.seen.status.observed_generation = Some(0);
     scene.seen.live = live.into_iter().map(|one| (one.id(), one)).collect();
     let mut now = drawn("new");
-    assert_eq!(keep(&mut now, &scene.seen), []);
+    assert_eq!(keep(false, &mut now, &scene.seen), []);
     assert_eq!(image(&now[0]), "new");
 }
 

@@ -5,14 +5,13 @@ use std::collections::BTreeMap;
 use super::scene::{Scene, follower, node};
 use crate::{
     api::{
-        Phase,
+        ConditionType, Phase, Reason,
         access::{ClientAccess, HeldUser, Logins},
-        condition::{ConditionType, Reason},
     },
     controller::{
         client_access::user::UserDecision,
         memory::{Attempt, Setting},
-        plan::{credentials::application, situation::Situation},
+        plan::{config::credentials::application, situation::Situation},
     },
     render::{ApplicationUser, client},
 };

@@ -6,16 +6,16 @@ use serde_json::json;
 
 use super::scene::{Scene, follower, syncing};
 use crate::{
-    api::{Phase, ShardSpec, condition::ConditionType, resource::Pipeline, shard::Shard},
+    api::{ConditionType, Phase, Pipeline, ShardSpec, shard::Shard},
     controller::{
         observe::{Answer, ClaimFacts},
         plan::{
             backup,
+            config::sizing::{Request, Sizing},
             situation::Situation,
-            sizing::{Request, Sizing},
             step::Action,
         },
-        resolve::{Defaults, resolve_spec},
+        resolve::{Defaults, resolve},
     },
     kubernetes::decode::Decode,
     redis_client::node::{NodeReport, Product},
@@ -305,7 +305,7 @@ fn full_syncs_are_tuned_only_where_storage_and_spec_allow_it() {
         let mut pipeline = Pipeline::new("tea", parsed);
         pipeline.metadata.namespace = Some("market".to_owned());
         pipeline.metadata.uid = Some("7a1e".to_owned());
-        let data = resolve_spec(&pipeline, &Defaults::default()).unwrap().data;
+        let data = resolve(&pipeline, &Defaults::default()).unwrap().data;
         for (mut scene, expected) in [(managed(), expected), (inherited(), [false; 2])] {
             *request(&mut scene) = Request::of(&data);
             scene.strand(2);

@@ -5,10 +5,7 @@ use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{
 };
 use kube::CustomResourceExt;
 
-use super::{
-    resource::{Pipeline, ShardedPipeline},
-    sharded,
-};
+use super::{Pipeline, ShardedPipeline, sharded};
 
 /// Fields whose types are Kubernetes' own.
 ///

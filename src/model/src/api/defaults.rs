@@ -12,11 +12,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
 use super::{
-    Durability, directive,
-    maintenance::growth,
-    names::DATA_VOLUME,
-    quantity,
-    resource::{DataSpec, Pipeline, PipelineSpec, ShardedPipeline},
+    DataSpec, Durability, Pipeline, PipelineSpec, ShardedPipeline, directive, maintenance::growth,
+    names::DATA_VOLUME, quantity,
 };
 
 const MIB: u64 = 1 << 20;
@@ -205,11 +202,7 @@ impl Pipeline {
     #[must_use]
     pub fn effective(&self) -> Self {
         let mut effective = self.clone();
-        if let Some(fragment) = self
-            .status
-            .as_ref()
-            .and_then(|it| it.added.defaults.as_ref())
-        {
+        if let Some(fragment) = self.status.as_ref().and_then(|it| it.defaults.as_ref()) {
             effective.spec = fragment.under(&self.spec);
         }
         effective

@@ -5,12 +5,10 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-#[doc(hidden)]
 pub mod request;
 
 /// How Sentinel and cluster clients find the data pods.
 #[derive(Clone, Debug, Default, Deserialize, Eq, JsonSchema, PartialEq, Serialize)]
-#[non_exhaustive]
 pub struct DiscoverySpec {
     /// What clients receive as a server's address: the pod's `IP`, or a `Hostname` that outlives the
     /// pod and that the certificate covers. `Hostname` adds one Service per data pod. Defaults to `IP`.
@@ -30,7 +28,6 @@ pub struct DiscoverySpec {
 
 /// The kind of address that clients receive.
 #[derive(Clone, Copy, Debug, Default, Deserialize, Eq, JsonSchema, PartialEq, Serialize)]
-#[non_exhaustive]
 pub enum Announce {
     /// The pod's IP address.
     #[default]
@@ -43,7 +40,6 @@ pub enum Announce {
 /// The hostnames that are ready for clients.
 #[derive(Clone, Debug, Default, Deserialize, Eq, JsonSchema, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct DiscoveryStatus {
     /// What clients receive. A shard announces `IP` until all servers know each other's hostnames.
     #[serde(default)]

@@ -1,5 +1,7 @@
 //! Which external Services a Pipeline has, and their names.
 
+#![expect(missing_docs, reason = "the remaining names explain themselves")]
+
 use std::net::IpAddr;
 
 use super::{

@@ -1,10 +1,11 @@
 //! The resolved form of `spec.bootstrap`, `spec.standby` and `spec.readOnly`.
 
+#![expect(missing_docs, reason = "the remaining names explain themselves")]
+
 use pipeline_mover_api::restore::Target;
 
 use super::{
-    FollowStatus, PipelineStatus, Promote, SourceSpec, StoreSpec, mover::Task,
-    resource::ConditionType,
+    ConditionType, FollowStatus, PipelineStatus, Promote, SourceSpec, StoreSpec, mover::Task,
 };
 
 /// The value of `accept-data-loss` that lets a restore or a standby overwrite existing data.

@@ -9,7 +9,6 @@ pub const GATE_TLS_PORT: u16 = 6382;
 /// The Service ports, without TLS and with it, by which movers reach the servers themselves.
 pub(crate) const DIRECT_PORTS: [u16; 2] = [6383, 6384];
 /// The file's key in the data pods' ConfigMap. The gate is open while it exists.
-#[doc(hidden)]
 pub const KEY: &str = "gate";
 /// The fewest data pods. With two, every restart would be an outage.
 pub(crate) const PODS_MIN: u16 = 3;
@@ -20,8 +19,8 @@ const CONNECTION_BYTES: u64 = 16 << 10;
 /// The servers' default of `maxclients`.
 const MAX_CLIENTS: u64 = 10_000;
 
+/// When the gate passes the reply to a write.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
-#[doc(hidden)]
 pub enum Mode {
     /// The gate passes replies without waiting.
     Passing,
@@ -31,10 +30,11 @@ pub enum Mode {
     Exclusive,
 }
 
+/// The content of the key [`KEY`].
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
-#[doc(hidden)]
 pub struct GateFile {
+    /// When replies pass.
     pub mode: Mode,
     port: u16,
     tls_port: u16,
@@ -45,6 +45,7 @@ pub struct GateFile {
 }
 
 impl GateFile {
+    /// The file for a group of this many data pods.
     #[must_use]
     pub fn new(mode: Mode, pods: usize, limits: Option<Limits>) -> Self {
         Self {
@@ -58,7 +59,6 @@ impl GateFile {
 }
 
 /// How many replicas confirm a write in a group of so many data pods.
-#[doc(hidden)]
 #[must_use]
 pub fn confirmations(pods: usize) -> usize {
     (pods / 2).max(1)
@@ -67,7 +67,6 @@ pub fn confirmations(pods: usize) -> usize {
 /// The gate's share of a container's memory limit.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
-#[doc(hidden)]
 pub struct Limits {
     buffer_bytes: u64,
     connections: u64,
@@ -90,6 +89,7 @@ impl Limits {
         }
     }
 
+    /// The memory that the gate may use.
     #[must_use]
     pub const fn bytes(self) -> u64 {
         self.buffer_bytes + self.connections * CONNECTION_BYTES

@@ -76,7 +76,6 @@ pub(crate) fn may_have_backup(image: &str) -> bool {
 }
 
 /// Whether a server release can migrate slots atomically, which shards need. An unknown version may.
-#[doc(hidden)]
 #[must_use]
 pub fn can_be_shard(is_valkey: bool, version: &str) -> bool {
     let first = if is_valkey { (9, 0) } else { (8, 4) };

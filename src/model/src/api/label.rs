@@ -53,7 +53,6 @@ pub const EXTERNAL: &str = "kubernetes.lol/external";
 /// Annotation of an external Service: its value of `spec.networking.external.host`.
 pub const EXTERNAL_HOST: &str = "kubernetes.lol/external-host";
 /// Annotation of a data pod's Service whose hostname was withdrawn: the UID of the pod that it is deleted with.
-#[doc(hidden)]
 pub const KEPT_FOR: &str = "kubernetes.lol/kept-for";
 /// Annotation of StatefulSet and Deployment: their pods' template as it was rendered, which stays in
 /// force until the user asks for something else.
@@ -81,27 +80,20 @@ pub const SWITCHOVER_TO: &str = "kubernetes.lol/switchover-to";
 pub const ROTATE_PASSWORDS: &str = "kubernetes.lol/rotate-passwords";
 /// Annotation of an EndpointSlice that Kubernetes manages: the version of the operator's emptied
 /// slice after which the operator last touched it.
-#[doc(hidden)]
 pub const REFRESHED_AFTER: &str = "kubernetes.lol/refreshed-after";
 /// Annotation of a data pod during an in-place resize: the hash of its template without CPU and memory.
-#[doc(hidden)]
 pub const RESIZING: &str = "kubernetes.lol/resizing";
 /// On a data pod whose resize has failed: hashes of the template that it failed to reach.
-#[doc(hidden)]
 pub const FAILED_RESIZE: &str = "kubernetes.lol/failed-resize";
 /// Annotation of the StatefulSet and its PVCs: the memory limit that the group has grown to. On a shard, the one that it starts with.
-#[doc(hidden)]
 pub const GROWN_MEMORY: &str = "kubernetes.lol/grown-memory";
 /// Annotation of a PVC that a scale-down has left: the remaining pods had all of its data.
 pub const SUPERSEDED: &str = "kubernetes.lol/superseded";
 /// Annotation of a StatefulSet that is about to be recreated with another claim template.
-#[doc(hidden)]
 pub const OUTDATED_CLAIMS: &str = "kubernetes.lol/outdated-claims";
 /// Annotation of a user's binding Secret: where its password comes from, as `SECRET/KEY`.
-#[doc(hidden)]
 pub const PASSWORD_SOURCE: &str = "kubernetes.lol/password-source";
 /// Annotation of a user's generated passwords during a rotation: the request for which they were replaced.
-#[doc(hidden)]
 pub const ROTATED_FOR: &str = "kubernetes.lol/rotated-for";
 /// Annotation of a pod: when its kubelet was last asked to renew its files.
 pub const FILES_REQUESTED: &str = "kubernetes.lol/files-requested";

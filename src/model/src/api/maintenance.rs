@@ -1,5 +1,7 @@
 //! `spec.maintenance` and `status.maintenance`. Pure.
 
+#![expect(missing_docs, reason = "the remaining names explain themselves")]
+
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -11,7 +13,6 @@ pub mod window;
 /// What the operator may change without an edit of the spec.
 #[derive(Clone, Debug, Default, Deserialize, Eq, JsonSchema, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct MaintenanceSpec {
     /// Apply operator upgrades and server patch releases by rolling update. Defaults to `false`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -29,7 +30,6 @@ pub struct MaintenanceSpec {
 /// A recurring period.
 #[derive(Clone, Debug, Default, Deserialize, Eq, JsonSchema, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct WindowSpec {
     /// When the window opens, in cron format, such as `0 2 * * 6`.
     pub schedule: String,
@@ -46,7 +46,6 @@ pub struct WindowSpec {
 /// What the operator has changed, or is about to change, without an edit of the spec.
 #[derive(Clone, Debug, Default, Deserialize, Eq, JsonSchema, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct MaintenanceStatus {
     /// Patch release that replaces the default image, or the spec's series tag.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -76,7 +75,6 @@ impl MaintenanceStatus {
 /// One automatic update of one group.
 #[derive(Clone, Debug, Deserialize, Eq, JsonSchema, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct AutomaticUpdate {
     /// `Pending`, `Queued`, `Running`, `Settling`, `Suspended`, `Failed` or `Done`.
     #[schemars(with = "String")]

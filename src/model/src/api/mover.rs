@@ -1,5 +1,7 @@
 //! Names and labels of the pods that run `pipeline-mover`.
 
+#![expect(missing_docs, reason = "the remaining names explain themselves")]
+
 use std::collections::BTreeMap;
 
 use super::{
@@ -12,7 +14,6 @@ pub const COMPONENT: &str = "mover";
 /// The label that holds a mover's [`Task`].
 pub const TASK: &str = "kubernetes.lol/task";
 /// The value of [`TASK`] on the plugin's pods for `undo` and `restore --in-place`.
-#[doc(hidden)]
 pub const UNDO_TASK: &str = "undo";
 /// Annotation of mover pods and backup Jobs: the location of their store.
 pub(crate) const STORE: &str = "kubernetes.lol/store";

@@ -49,7 +49,6 @@ impl Names {
     }
 
     /// Adds a cluster domain and more Services to [`Self::hosts`].
-    #[doc(hidden)]
     #[must_use]
     pub fn with_dns(
         self,
@@ -64,7 +63,6 @@ impl Names {
     }
 
     /// Adds the hosts of external Services to [`Self::hosts`].
-    #[doc(hidden)]
     #[must_use]
     pub fn with_external_hosts(mut self, hosts: Vec<String>) -> Self {
         self.external_hosts = hosts;
@@ -74,14 +72,12 @@ impl Names {
     }
 
     /// Adds the hostnames of data pods to [`Self::hosts`].
-    #[doc(hidden)]
     #[must_use]
     pub fn with_pod_hosts(self, pod_hosts: Vec<String>) -> Self {
         Self { pod_hosts, ..self }
     }
 
     /// The hosts that were added to the standard ones, without wildcards.
-    #[doc(hidden)]
     #[must_use]
     pub fn added_hosts(&self, namespace: &str) -> Vec<String> {
         let standard = Self::new(&self.pipeline).hosts(namespace);

@@ -62,7 +62,6 @@ pub struct Resolved {
     /// Who may connect to the pods; nothing if the network is left as it is.
     pub network: Option<NetworkAccess>,
     /// Access from outside the cluster.
-    #[doc(hidden)]
     pub external: Option<External>,
     /// The data pods.
     pub data: Data,
@@ -77,7 +76,6 @@ pub struct Resolved {
     /// Settings of the Services, and additional Services.
     pub services: ServicesSpec,
     /// Whether the master's Services skip it while its pod is not Ready.
-    #[doc(hidden)]
     pub master_requires_readiness: bool,
     /// Which changes the operator may make, and how.
     pub lifecycle: super::Lifecycle,
@@ -86,19 +84,14 @@ pub struct Resolved {
     /// IP family policy of the Services.
     pub ip_family_policy: Option<String>,
     /// The restore, standby or write fence that the spec asks for.
-    #[doc(hidden)]
     pub follow: super::follow::Request,
     /// The settings of the restore or link pod, while one is needed.
-    #[doc(hidden)]
     pub follow_pods: Option<Box<MoverPods>>,
     /// Its place in a cluster, if it is a shard.
-    #[doc(hidden)]
     pub shard: Option<super::shard::Shard>,
     /// The binding Secrets of users.
-    #[doc(hidden)]
     pub bindings: Vec<super::UserBinding>,
     /// What the operator may change without an edit of the spec.
-    #[doc(hidden)]
     pub maintenance: Option<Box<super::maintenance::MaintenanceSpec>>,
     /// Backups and the archive.
     pub backup: Option<Box<Backup>>,
@@ -131,32 +124,25 @@ pub struct NetworkAccess {
 
 /// `spec.backup` with its defaults.
 #[derive(Clone, Debug, PartialEq)]
+#[expect(missing_docs, reason = "the remaining names explain themselves")]
 pub struct Backup {
-    #[doc(hidden)]
     pub store: super::StoreSpec,
-    #[doc(hidden)]
     pub schedule: String,
-    #[doc(hidden)]
     pub time_zone: String,
-    #[doc(hidden)]
     pub suspend: bool,
     pub(crate) keep_days: u16,
     /// The age that the newest backup reaches at most while the schedule is kept. `None` if that is unknown.
-    #[doc(hidden)]
     pub age_max: Option<jiff::SignedDuration>,
     /// The archiver's interval, if there is an archive.
-    #[doc(hidden)]
     pub interval_seconds: Option<u16>,
-    #[doc(hidden)]
     pub pods: MoverPods,
 }
 
 /// The settings of pods that run `pipeline-mover`.
 #[derive(Clone, Debug, PartialEq)]
+#[expect(missing_docs, reason = "the remaining names explain themselves")]
 pub struct MoverPods {
-    #[doc(hidden)]
     pub resources: ResourceRequirements,
-    #[doc(hidden)]
     pub placement: Placement,
     pub(crate) overrides: PodOverrides,
 }

@@ -274,7 +274,7 @@ pub(crate) fn config_directives() -> Rule {
 pub(crate) const HOST_NETWORK: &str =
     "the host network is not supported, because each pod needs its own IP address; remove it";
 
-#[doc(hidden)]
+/// The message for an additional Service with a reserved name.
 pub const SERVICE_NAME: &str =
     "the prefixes pipeline- and duke- are reserved for generated Services; choose another name";
 

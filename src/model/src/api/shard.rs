@@ -13,7 +13,6 @@ pub const SHARDS_MAX: u16 = 32;
 /// Makes the Pipeline one shard of a cluster. Only the operator sets it.
 #[derive(Clone, Debug, Default, Deserialize, Eq, JsonSchema, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct ShardSpec {
     /// Name of the sharded Pipeline. Immutable.
     #[schemars(length(min = 1, max = 40))]
@@ -51,7 +50,6 @@ pub struct ShardSpec {
 
 /// Slots that are being migrated.
 #[derive(Clone, Debug, Default, Deserialize, Eq, JsonSchema, PartialEq, Serialize)]
-#[non_exhaustive]
 pub struct ShardStep {
     /// The slots.
     #[schemars(with = "String")]
@@ -67,7 +65,6 @@ pub struct ShardStep {
 /// The state of a shard in its cluster.
 #[derive(Clone, Debug, Default, Deserialize, Eq, JsonSchema, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct ShardStatus {
     /// Cluster node IDs of the servers that may be running. Each start creates a new one.
     #[serde(default)]
@@ -100,7 +97,6 @@ pub struct ShardStatus {
 
 /// The identity of one server process in the cluster.
 #[derive(Clone, Debug, Default, Deserialize, Eq, JsonSchema, PartialEq, Serialize)]
-#[non_exhaustive]
 pub struct ShardIdentity {
     /// Pod name.
     pub pod: String,
@@ -112,8 +108,8 @@ pub struct ShardIdentity {
 
 /// A validated [`ShardSpec`].
 #[derive(Clone, Debug, Eq, PartialEq)]
-#[doc(hidden)]
 pub struct Shard {
+    /// What the parent has assigned.
     pub spec: ShardSpec,
 }
 
@@ -127,7 +123,6 @@ impl Deref for Shard {
 
 impl ShardSpec {
     /// The shard's slots and those of its open step.
-    #[doc(hidden)]
     #[must_use]
     pub fn possible_slots(&self) -> Slots {
         match &self.step {

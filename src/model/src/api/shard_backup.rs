@@ -9,7 +9,6 @@ use super::{HeldBackup, RecoverableRange, Slots};
 /// How a shard's backups and restores fit with those of the other shards.
 #[derive(Clone, Debug, Default, Deserialize, Eq, JsonSchema, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct ShardBackups {
     /// UID that owns the shard's folder in the store, so that a shard that is added again can use it.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -32,7 +31,7 @@ pub struct ShardBackups {
 }
 
 impl ShardBackups {
-    #[doc(hidden)]
+    /// Whether no field is set.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         *self == Self::default()
@@ -42,7 +41,6 @@ impl ShardBackups {
 /// The progress of the restore with which a sharded Pipeline starts.
 #[derive(Clone, Debug, Default, Deserialize, Eq, JsonSchema, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct ShardedRestore {
     /// `Surveying`, `Copying`, `Promoting` or `Done`.
     #[schemars(with = "String")]
@@ -63,7 +61,6 @@ impl ShardedRestore {
 
 /// How far a [`ShardedRestore`] is.
 #[derive(Clone, Copy, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
-#[non_exhaustive]
 pub enum RestoreStage {
     /// Only shard 0 exists. Its restore pod reads the slot map from the store.
     #[default]
@@ -79,7 +76,6 @@ pub enum RestoreStage {
 /// What can be restored on all shards together.
 #[derive(Clone, Debug, Default, Deserialize, Eq, JsonSchema, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct ShardedBackup {
     /// The common prefix of the shards' folders.
     pub store: String,

@@ -4,9 +4,14 @@ pub use self::{
     standby::ShardedStandby,
     status::{MigrationStep, Resharding, ShardedPipelineStatus, SlotMap, StepStage},
 };
-pub use super::released::{ShardedPipeline, ShardedPipelineSpec};
 
 pub(super) mod rule;
+#[expect(
+    unreachable_pub,
+    reason = "the derive of KubeSchema repeats the type inside a function"
+)]
+#[expect(clippy::duplicated_attributes, reason = "printer columns share types")]
+pub(super) mod spec;
 mod standby;
 #[expect(
     unreachable_pub,
@@ -24,5 +29,4 @@ pub const SLOT_MAP: &str = "kubernetes.lol/slot-map";
 /// keeps the slots of an interrupted cut-over.
 pub const SLOT_OWNER: &str = "kubernetes.lol/slot-owner";
 /// Annotation of a shard: when the operator last requested a switchover to spread the masters.
-#[doc(hidden)]
 pub const SPREAD_AT: &str = "kubernetes.lol/spread-at";

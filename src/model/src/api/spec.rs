@@ -8,8 +8,6 @@ use k8s_openapi::api::core::v1::{EnvVar, ResourceRequirements};
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize};
 
-pub use super::released::{DataSpec, DukeSpec, Pipeline, PipelineSpec};
-
 pub mod auth;
 pub mod backup;
 pub mod binding;

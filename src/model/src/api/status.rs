@@ -9,6 +9,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use kube::KubeSchema;
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize};
+use serde_json::{Map, Value};
 
 pub use self::{
     backup::{ArchiveGap, ArchivedFlush, BackupStatus, HeldBackup, RecoverableRange, StoredBackup},
@@ -17,7 +18,9 @@ pub use self::{
     follow::{BackupStoreStatus, FollowStage, FollowStatus},
     workload::{MemoryStatus, SyncProgress},
 };
-use super::Durability;
+use super::{
+    Durability, defaults::Fragment, discovery::DiscoveryStatus, maintenance::MaintenanceStatus,
+};
 
 mod backup;
 mod deprecated;
@@ -208,6 +211,20 @@ pub struct PipelineStatus {
     /// The state of a shard in its cluster.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub shard: Option<Box<super::ShardStatus>>,
+
+    /// What the operator has changed, or is about to change, without an edit of the spec.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub maintenance: Option<Box<MaintenanceStatus>>,
+
+    /// The hostnames of `spec.discovery`, once they resolve and the certificate covers them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub discovery: Option<DiscoveryStatus>,
+
+    /// The defaults that apply because the spec does not set these fields. Absent in a group that was created without defaults.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("x-kubernetes-preserve-unknown-fields" = true))]
+    pub defaults: Option<Fragment>,
+
     /// Deprecated: use `seedGeneration`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub generation: Option<i64>,
@@ -223,15 +240,28 @@ pub struct PipelineStatus {
     /// Deprecated: use `dukes`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub total_dukes: Option<i32>,
+
+    /// The fields of a newer CRD.
+    #[serde(flatten)]
+    #[schemars(skip)]
+    pub unknown: Map<String, Value>,
 }
 
 /// Earlier versions of the operator wrote the text of a column where there is a number now.
 fn number_or_nothing<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<i32>, D::Error> {
-    let written = serde_json::Value::deserialize(deserializer)?;
+    let written = Value::deserialize(deserializer)?;
     Ok(written.as_i64().and_then(|number| number.try_into().ok()))
 }
 
 impl PipelineStatus {
+    /// Whether both record the same decisions for the next reconcile.
+    #[must_use]
+    pub fn has_decisions_of(&self, other: &Self) -> bool {
+        self.maintenance == other.maintenance
+            && self.discovery == other.discovery
+            && self.defaults == other.defaults
+    }
+
     /// Adds the newest change of master, and forgets the oldest when there are too many.
     pub fn add_failover(&mut self, failover: Failover) {
         self.failovers.insert(0, failover);

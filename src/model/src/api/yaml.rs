@@ -8,6 +8,10 @@ use serde::{
 };
 use serde_json::{Error, Value};
 
+/// Writes a value as YAML.
+///
+/// # Errors
+/// When the value has no JSON form.
 pub fn to_string(value: &impl Serialize) -> Result<String, Error> {
     from_json(&serde_json::to_vec(value)?)
 }

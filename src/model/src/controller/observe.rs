@@ -3,14 +3,10 @@
 use crate::redis_client::Error;
 
 pub use pod::{Hindrance, MainContainer, Phase, PodFacts};
-#[doc(hidden)]
 pub use resize::ResizeFacts;
-#[doc(hidden)]
 pub use restart::Restart;
 
-#[doc(hidden)]
 pub mod job;
-#[doc(hidden)]
 pub mod mover;
 
 mod pod;
@@ -30,7 +26,7 @@ pub enum Answer<T> {
 }
 
 impl<T> Answer<T> {
-    #[doc(hidden)]
+    /// Whether the pod was asked and did not respond in time.
     pub fn is_timeout(&self) -> bool {
         matches!(self, Self::Missing(Error::Silent { .. }))
     }

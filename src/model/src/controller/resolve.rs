@@ -16,11 +16,10 @@ pub use crate::api::resolved::{
     Auth, Claim, Container, Data, Duke, Exporter, Placement, Resolved, Storage,
 };
 use crate::api::{
-    self, AuthSpec, Discovery, PasswordSecret, TlsSpec,
+    self, AuthSpec, DataSpec, Discovery, PasswordSecret, Pipeline, PipelineSpec, TlsSpec,
     defaults::REQUESTS,
     image, label,
     names::{NAME_MAX, Names, RESERVED_ENDINGS},
-    resource::{DataSpec, Pipeline, PipelineSpec},
     rights,
     rule::{self, DATA_REPLICAS_MAX, GRACE_PERIOD_MAX},
 };
@@ -55,18 +54,12 @@ pub struct Unresolvable {
     pub problems: Vec<Problem>,
 }
 
-/// Resolves a Pipeline of the released type.
+/// Resolves a Pipeline.
 ///
 /// # Errors
 /// All problems of the spec.
-pub fn resolve(pipeline: &api::Pipeline, defaults: &Defaults) -> Result<Resolved, Unresolvable> {
-    resolve_spec(&pipeline.clone().into(), defaults)
-}
-
-/// Resolves a Pipeline, or returns all problems of its spec.
-#[doc(hidden)]
 #[expect(clippy::too_many_lines, reason = "names every field twice")]
-pub fn resolve_spec(pipeline: &Pipeline, defaults: &Defaults) -> Result<Resolved, Unresolvable> {
+pub fn resolve(pipeline: &Pipeline, defaults: &Defaults) -> Result<Resolved, Unresolvable> {
     let mut problems = Problems::default();
     let PipelineSpec {
         durability,
@@ -423,9 +416,7 @@ mod exporter;
 mod external;
 mod follow;
 mod growth;
-#[doc(hidden)]
 pub mod lifecycle;
-#[doc(hidden)]
 pub mod maintenance;
 mod metadata;
 mod mover;
@@ -441,5 +432,4 @@ mod template_hashes;
 mod tests;
 mod user;
 mod user_binding;
-#[doc(hidden)]
 pub mod warning;

@@ -20,24 +20,25 @@ use kube::core::{
 use serde::de::Error as _;
 use serde_json::{Error, Value};
 
-use crate::api::{
-    self,
-    resource::{Pipeline, PipelineSpec, ShardedPipeline, ShardedPipelineSpec},
-};
+use crate::api::{Pipeline, PipelineSpec, ShardedPipeline};
 
 /// A type that has a decoder in this crate.
 pub trait Decode: Sized {
+    /// Whether it can hold fields that the installed CRD lacks.
+    const IS_CUSTOM: bool = false;
+
     /// Reads JSON text.
+    ///
+    /// # Errors
+    /// When the JSON does not match the type.
     fn decode(json: &[u8]) -> Result<Self, Error>;
 
     /// Reads a JSON value.
+    ///
+    /// # Errors
+    /// When the JSON does not match the type.
     fn decode_value(value: &Value) -> Result<Self, Error> {
         Self::decode(value.to_string().as_bytes())
-    }
-
-    /// Whether the spec has fields that the installed CRD may lack.
-    fn has_later_fields(&self) -> bool {
-        false
     }
 }
 
@@ -86,23 +87,18 @@ decoders!(
 );
 
 impl Decode for Pipeline {
+    const IS_CUSTOM: bool = true;
+
     fn decode(json: &[u8]) -> Result<Self, Error> {
         serde_json::from_slice(json).map_err(without_position)
-    }
-
-    fn has_later_fields(&self) -> bool {
-        self.spec != PipelineSpec::from(api::PipelineSpec::from(self.spec.clone()))
     }
 }
 
 impl Decode for ShardedPipeline {
+    const IS_CUSTOM: bool = true;
+
     fn decode(json: &[u8]) -> Result<Self, Error> {
         serde_json::from_slice(json).map_err(without_position)
-    }
-
-    fn has_later_fields(&self) -> bool {
-        let released = api::sharded::ShardedPipelineSpec::from(self.spec.clone());
-        self.spec != ShardedPipelineSpec::from(released)
     }
 }
 

@@ -10,11 +10,13 @@ fn status_code(error: &kube::Error) -> Option<u16> {
     }
 }
 
+/// Whether the API server answered 409.
 #[must_use]
 pub fn is_conflict(error: &kube::Error) -> bool {
     status_code(error) == Some(409)
 }
 
+/// Whether the API server answered 404.
 #[must_use]
 pub fn is_gone(error: &kube::Error) -> bool {
     status_code(error) == Some(404)

@@ -22,7 +22,6 @@ use crate::api::label;
 /// A row has the variant, the kind's name in the API, its type, its field in `Caches`, and the
 /// method that the operator awaits at start-up. `OnDemand` is for kinds that a CRD provides.
 /// `ready_or_refused` is for kinds that the `ClusterRole` of an earlier release does not cover.
-#[doc(hidden)]
 #[macro_export]
 macro_rules! owned_kinds {
     ($generate:ident) => {
@@ -110,7 +109,7 @@ macro_rules! kinds_and_objects {
         )*
 
         impl Kind {
-            #[doc(hidden)]
+            /// All owned kinds.
             pub const ALL: &[Self] = &[$(Self::$kind),*];
 
             /// The kind's name in the API.
@@ -122,7 +121,6 @@ macro_rules! kinds_and_objects {
             }
 
             /// Where the API server serves the kind.
-            #[doc(hidden)]
             pub fn resource(self) -> ApiResource {
                 match self {
                     $(Self::$kind => ApiResource::erase::<$type>(&()),)*
@@ -130,7 +128,9 @@ macro_rules! kinds_and_objects {
             }
 
             /// Reads an object of this kind from JSON.
-            #[doc(hidden)]
+            ///
+            /// # Errors
+            /// When the JSON is not an object of this kind.
             pub fn parse(self, json: &[u8]) -> Result<Object, serde_json::Error> {
                 match self {
                     $(Self::$kind => <$type>::decode(json).map(Object::from),)*
@@ -148,7 +148,6 @@ macro_rules! kinds_and_objects {
             }
 
             /// The typed object, if it is a `K`.
-            #[doc(hidden)]
             pub fn downcast<K: Owned>(&self) -> Option<&K> {
                 match self {
                     $(Self::$kind(object) => <dyn Any>::downcast_ref(&**object),)*
@@ -163,7 +162,7 @@ macro_rules! kinds_and_objects {
                 }
             }
 
-            #[doc(hidden)]
+            /// The metadata, for editing.
             pub fn meta_mut(&mut self) -> &mut ObjectMeta {
                 match self {
                     $(Self::$kind(object) => &mut Arc::make_mut(object).metadata,)*

@@ -6,7 +6,7 @@
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, OwnerReference};
 
-use crate::api::{GROUP, label, resource::Pipeline};
+use crate::api::{GROUP, Pipeline, label};
 
 /// Whose an object is.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -29,7 +29,7 @@ pub struct Owner<'a> {
 }
 
 impl<'a> Owner<'a> {
-    #[doc(hidden)]
+    /// A Pipeline as the owner of its objects.
     #[must_use]
     pub fn of(pipeline: &'a Pipeline) -> Self {
         Self {

@@ -5,7 +5,6 @@ use k8s_openapi::api::core::v1::{ContainerStatus, Pod};
 use crate::api::label;
 
 /// The main container bears the name of the pod's component.
-#[doc(hidden)]
 #[must_use]
 pub fn main_status(pod: &Pod) -> Option<&ContainerStatus> {
     let component = pod.metadata.labels.as_ref()?.get(label::COMPONENT)?;

@@ -3,6 +3,12 @@
 //! `kube` compiles its client, its watcher and several decoders for each kind. This [`Api`] exchanges JSON text through functions
 //! that are not generic, and then calls the kind's [`Decode`]. Lists and watches omit `managedFields`.
 
+#![expect(missing_docs, reason = "the remaining names explain themselves")]
+#![expect(
+    clippy::missing_errors_doc,
+    reason = "each request fails like its counterpart in `kube`"
+)]
+
 use std::{
     marker::PhantomData,
     task::{Poll, ready},
@@ -219,22 +225,12 @@ impl<K: Clone + Decode + 'static> Api<K> {
 impl<K: Decode + Resource + Serialize> Api<K> {
     pub async fn create(&self, parameters: &PostParams, object: &K) -> Result<K> {
         let built = self.0.request.create(parameters, encode(object)?);
-        decode(
-            self.0
-                .send("create", strict(built, object))
-                .await?
-                .as_bytes(),
-        )
+        decode(self.0.send("create", strict::<K>(built)).await?.as_bytes())
     }
 
     pub async fn replace(&self, name: &str, parameters: &PostParams, object: &K) -> Result<K> {
         let built = self.0.request.replace(name, parameters, encode(object)?);
-        decode(
-            self.0
-                .send("replace", strict(built, object))
-                .await?
-                .as_bytes(),
-        )
+        decode(self.0.send("replace", strict::<K>(built)).await?.as_bytes())
     }
 
     pub async fn replace_status(
@@ -252,9 +248,9 @@ impl<K: Decode + Resource + Serialize> Api<K> {
 }
 
 /// Only the API server can distinguish a newer field from a misspelt one, and by default it drops the latter.
-fn strict(built: Built, object: &impl Decode) -> Built {
+fn strict<K: Decode>(built: Built) -> Built {
     let mut built = built?;
-    if object.has_later_fields() {
+    if K::IS_CUSTOM {
         let uri = hyper::Uri::try_from(format!("{}&fieldValidation=Strict", built.uri()));
         *built.uri_mut() = uri.map_err(|error| request::Error::BuildRequest(error.into()))?;
     }
@@ -310,7 +306,7 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
-    use crate::api::resource::Pipeline;
+    use crate::api::Pipeline;
 
     fn answering(answers: Vec<Value>) -> Api<ConfigMap> {
         let (service, mut handle) =

@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 
 use crate::api::quantity::milli;
 
+/// The resources that Kubernetes can change in a running pod.
 pub const RESIZABLE: [&str; 2] = ["cpu", "memory"];
 
 /// Quantities by container, `requests` or `limits`, and resource.

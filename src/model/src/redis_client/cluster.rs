@@ -1,5 +1,7 @@
 //! Questions and commands to a server in Cluster mode.
 
+#![expect(missing_docs, reason = "the remaining names explain themselves")]
+
 use std::net::IpAddr;
 
 use duke_resp::cluster_nodes::{self, Node};
@@ -79,6 +81,9 @@ impl ClusterNode {
 }
 
 /// Asks a server for its view of the cluster.
+///
+/// # Errors
+/// When the server is unreachable, refuses, or is not in the expected state.
 pub async fn view(connection: &Connection) -> Result<View, Error> {
     let text: String = connection.ask(cmd("CLUSTER").arg("NODES")).await?;
     View::parse(&text).ok_or_else(|| Error::Garbled {

@@ -21,7 +21,6 @@ use super::{Connection, Credentials, Error};
 
 mod known_node;
 mod legacy;
-#[doc(hidden)]
 pub mod slots;
 
 /// The name under which clients know the group's master.
@@ -179,7 +178,6 @@ impl DukeReport {
     }
 
     /// Whether it could replace the failed master, but waits for a request.
-    #[doc(hidden)]
     #[must_use]
     pub fn awaits_request(&self) -> bool {
         self.flags.iter().any(|flag| flag == AWAITS_REQUEST)
@@ -194,7 +192,6 @@ impl DukeReport {
 }
 
 /// The field, and our flag, of a Duke that waits for a request to fail over.
-#[doc(hidden)]
 pub const AWAITS_REQUEST: &str = "awaits-request";
 
 fn read_flags(flags: &str, awaits_request: &str, reason: &str) -> Vec<String> {
@@ -273,7 +270,9 @@ pub async fn tell_nodes(
 }
 
 /// Replaces the addresses that a Duke returns on its external port.
-#[doc(hidden)]
+///
+/// # Errors
+/// When the Duke is unreachable or refuses.
 pub async fn tell_external(
     address: SocketAddr,
     credentials: &Credentials,

@@ -55,7 +55,6 @@ impl Info {
     }
 
     /// The sorted names of the loaded modules.
-    #[doc(hidden)]
     #[must_use]
     pub fn modules(&self) -> &[String] {
         &self.modules

@@ -115,7 +115,6 @@ impl<K: Clone + Ord + Send + Sync + 'static> Listeners<K> {
     }
 
     /// Ends the listener of one Pipeline.
-    #[doc(hidden)]
     pub fn forget(&self, key: &K) {
         let mut running = self.running.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(listener) = running.remove(key) {

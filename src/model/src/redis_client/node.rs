@@ -18,15 +18,12 @@ use super::{Connection, Credentials, Error, cluster::ClusterReport, history::His
 use crate::{api::access::Logins, render::hash};
 
 pub use client_access::{delete_user, set_client_access, set_own_users, set_user};
-#[doc(hidden)]
 pub use replicate::replicate;
-#[doc(hidden)]
 pub use usage::Usage;
 
 mod client_access;
 mod published;
 mod replicate;
-#[doc(hidden)]
 pub mod shard;
 mod translation;
 mod usage;
@@ -116,10 +113,8 @@ pub struct NodeReport {
     /// Who may log in, if it was asked and tells.
     pub logins: Option<Logins>,
     /// Its use of memory and connections.
-    #[doc(hidden)]
     pub usage: Usage,
     /// Its view of the cluster, if it is in Cluster mode.
-    #[doc(hidden)]
     pub cluster: Option<ClusterReport>,
 }
 
@@ -215,7 +210,6 @@ pub struct Follower {
 
 impl NodeReport {
     /// The RDB format that the server writes.
-    #[doc(hidden)]
     #[must_use]
     pub fn rdb_format(&self) -> Option<RdbFormat> {
         RdbFormat::of_release(self.product == Product::Valkey, &self.version)

@@ -34,13 +34,11 @@ struct Kept {
 
 impl Pool {
     /// Closes all connections. The next question opens a new one.
-    #[doc(hidden)]
     pub fn close(&self) {
         self.kept().clear();
     }
 
     /// Closes the connections to servers that are no longer asked, such as those of a hibernated group.
-    #[doc(hidden)]
     pub fn close_unused(&self) {
         self.kept()
             .retain(|_, kept| kept.opened.elapsed() < AGE_MAX * 2);

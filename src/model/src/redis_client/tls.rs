@@ -137,7 +137,9 @@ impl Tls {
     }
 
     /// Connects to a server that is known by this address.
-    #[doc(hidden)]
+    ///
+    /// # Errors
+    /// When the connection or the handshake fails.
     pub async fn connect(&self, server: SocketAddr) -> io::Result<TlsStream<TcpStream>> {
         let identity = self.identity.as_ref();
         let identity = identity.ok_or_else(|| {

@@ -9,7 +9,7 @@ use k8s_openapi::{
     apimachinery::pkg::apis::meta::v1::{ObjectMeta, OwnerReference},
 };
 use kube::Resource as _;
-use pipeline_mover_api::{self as contract, Extended, Listen, PROGRAM, Service};
+use pipeline_mover_api::{self as contract, Listen, PROGRAM, Service};
 use serde_json::json;
 
 use super::{
@@ -143,11 +143,13 @@ fn template(resolved: &Resolved, backup: &Backup) -> PodTemplateSpec {
         master: Some(service(resolved, resolved.names.data())),
         keep_days: backup.keep_days.into(),
         report_file: Some("/dev/termination-log".into()),
+        options: contract::backup::Options {
+            inherits: inherits(resolved),
+            kept_data: kept_data(resolved),
+            shard_index: resolved.shard.as_ref().map(|it| it.index),
+            release: Vec::new(),
+        },
     };
-    let mut options = contract::backup::Options::default();
-    options.inherits = inherits(resolved);
-    options.kept_data = kept_data(resolved);
-    options.shard_index = resolved.shard.as_ref().map(|it| it.index);
     // Nodes that mount emptyDirs with noexec need the same medium as for the agent.
     let mut volumes = data.overrides.spec.volumes.iter().flatten();
     let custom = volumes.find(|it| it.name == SHARED);
@@ -173,40 +175,44 @@ fn template(resolved: &Resolved, backup: &Backup) -> PodTemplateSpec {
     mover.container.image_pull_policy = Some(data.container.pull_policy.as_str().to_owned());
     mover
         .with_volume(pod::empty_volume(SHARED, directory), SHARED_FOLDER, true)
-        .with_config(&Extended::new(config, options))
+        .with_config(&config)
         .with_store(&backup.store)
         .template()
 }
 
 fn archiver(resolved: &Resolved, backup: &Backup, interval_seconds: u16, runs: bool) -> Deployment {
-    let config = contract::archive::Config {
+    let mut config = contract::archive::Config {
         store: mover::store(&backup.store),
         owner: mover::owner(resolved),
         group: mover::group(),
         replicas: service(resolved, resolved.names.replicas_service()),
         interval_millis: u64::from(interval_seconds) * 1000,
         listen: Listen::default(),
+        options: contract::archive::Options {
+            master: Some(service(resolved, resolved.names.data())),
+            inherits: inherits(resolved),
+            kept_data: kept_data(resolved),
+            shard_index: None,
+        },
     };
-    let mut options = contract::archive::Options::default();
-    options.master = Some(service(resolved, resolved.names.data()));
-    options.inherits = inherits(resolved);
-    options.kept_data = kept_data(resolved);
-    let mut extended = Extended::new(&config, options);
     let mover = Mover::new(resolved, Task::Archive, &backup.pods).with_store(&backup.store);
     let link = resolved.follow.backup.as_ref();
     // Setting `restoreWhenEmpty` replaces an archiver that is too old to outlast the servers. One that started before the data
     // on retained PVCs was found is replaced too.
     let mover = if link.is_some_and(|it| it.restores_when_empty || it.inherits) {
-        mover.with_config(&extended)
-    } else {
         mover.with_config(&config)
+    } else {
+        mover.with_config(&mover::without(
+            &config,
+            &["master", "inherits", "keptData"],
+        ))
     };
     mover.deployment_with(runs, |mut mover| {
         // The archiver must not be killed before the master.
         let grace_period = resolved.data.grace_period.max(DEFAULT_GRACE_SECONDS);
         mover.spec.termination_grace_period_seconds = Some(grace_period);
-        extended.extra.shard_index = resolved.shard.as_ref().map(|it| it.index);
-        mover.with_config(&extended)
+        config.options.shard_index = resolved.shard.as_ref().map(|it| it.index);
+        mover.with_config(&config)
     })
 }
 

@@ -23,7 +23,6 @@ use crate::{
     certificate::missing_names,
 };
 
-#[doc(hidden)]
 pub mod user;
 
 /// The type of such Secrets.
@@ -76,7 +75,6 @@ pub fn expand<'t>(text: &'t str, values: &BTreeMap<&str, Vec<u8>>) -> Result<Vec
 
 /// What a group's binding Secrets keep from their live version, so that an application can restart at any moment.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
-#[doc(hidden)]
 pub struct Published {
     /// Whether they name the plaintext port. They keep it while it is open, unless `spec.binding.tls` is set.
     pub is_plaintext: bool,
@@ -137,12 +135,6 @@ impl Published {
         };
         full.filter(is_usable).unwrap_or(short)
     }
-}
-
-/// The Secret of a group that has published none yet.
-#[must_use]
-pub fn secret(resolved: &Resolved, password: Option<&[u8]>, tls: Option<&Bundle>) -> Secret {
-    Published::default().secret(resolved, password, tls)
 }
 
 /// The Secret for any user, and for the Services of `names`.
@@ -214,7 +206,6 @@ fn with_login(
 }
 
 /// Replaces the Sentinel keys by the seed addresses. Libraries that find Sentinel keys do not use their cluster client.
-#[doc(hidden)]
 pub fn for_cluster(secret: &mut Secret, resolved: &Resolved) {
     let [host, port, ssl] =
         ["host", "port", "ssl"].map(|key| text(secret, key).unwrap_or_default());
@@ -236,7 +227,6 @@ pub fn for_cluster(secret: &mut Secret, resolved: &Resolved) {
 }
 
 /// Whether this is a binding Secret, of any user.
-#[doc(hidden)]
 #[must_use]
 pub fn is_binding(secret: &Secret) -> bool {
     secret.type_.as_deref() == Some(TYPE)
@@ -272,9 +262,9 @@ mod tests {
 
     use super::*;
     use crate::{
-        api::{ClientAuth, resource::Pipeline},
+        api::{ClientAuth, Pipeline},
         certificate::{Authority, Certificate},
-        controller::resolve::{Defaults, resolve_spec},
+        controller::resolve::{Defaults, resolve},
     };
 
     fn told(password: Option<&[u8]>, encryption: Option<Encryption>) -> BTreeMap<String, String> {
@@ -287,7 +277,7 @@ mod tests {
             },
         });
         let pipeline: Pipeline = serde_json::from_value(pipeline).unwrap();
-        let resolved = resolve_spec(&pipeline, &Defaults::default()).unwrap();
+        let resolved = resolve(&pipeline, &Defaults::default()).unwrap();
         let bundle = encryption.map(|encryption| Bundle {
             certificate: Certificate {
                 chain: "theirs".to_owned(),
@@ -297,7 +287,7 @@ mod tests {
             client_auth: ClientAuth::None,
             encryption,
         });
-        let secret = secret(&resolved, password, bundle.as_ref());
+        let secret = Published::default().secret(&resolved, password, bundle.as_ref());
         let text = |(key, value): (String, ByteString)| (key, String::from_utf8(value.0).unwrap());
         secret.data.unwrap().into_iter().map(text).collect()
     }
@@ -339,7 +329,7 @@ mod tests {
     fn resolved(spec: Value) -> Resolved {
         let mut pipeline = Pipeline::new("oolong", serde_json::from_value(spec).unwrap());
         pipeline.metadata.namespace = Some("tea".to_owned());
-        resolve_spec(&pipeline, &Defaults::default()).unwrap()
+        resolve(&pipeline, &Defaults::default()).unwrap()
     }
 
     fn bundle(host: &str, encryption: Encryption) -> Bundle {
@@ -379,14 +369,17 @@ mod tests {
             assert_eq!(text(&secret, "HOST").unwrap(), full);
             assert_eq!(Published::read(&secret).has_short_hosts, expected == short);
         }
-        let dukes = text(&secret(&resolved, None, None), "sentinel.nodes");
+        let dukes = text(
+            &Published::default().secret(&resolved, None, None),
+            "sentinel.nodes",
+        );
         assert_eq!(dukes.unwrap(), "duke-oolong.tea.svc.corp.example:26379");
     }
 
     #[test]
     fn the_port_changes_only_on_request_or_before_it_closes() {
         let allowed = |tls: Option<bool>| json!({ "tls": { "plaintext": "Allowed" }, "binding": { "tls": tls } });
-        let mut live = secret(&resolved(json!({})), None, None);
+        let mut live = Published::default().secret(&resolved(json!({})), None, None);
         for (spec, encryption, port) in [
             (allowed(None), Some(Encryption::Offered), "6379"),
             (allowed(Some(true)), Some(Encryption::Offered), "6379"),

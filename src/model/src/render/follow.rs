@@ -44,7 +44,9 @@ const TLS_FOLDER: &str = "/etc/source-tls";
 /// The part of the link's configuration that comes from the running servers. The link reloads it without a restart.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct LinkState {
+    /// The standby's servers.
     pub target: Option<Target>,
+    /// The replication ID of the standby's data.
     pub history: Option<String>,
 }
 
@@ -66,12 +68,13 @@ pub fn objects(resolved: &Resolved, state: &LinkState) -> Vec<Object> {
                 target: target.clone(),
                 group: mover::group(),
                 listen: Listen::default(),
+                options: restore_options(resolved),
             };
-            let options = restore_options(resolved);
-            let mover = if options == restore::Options::default() {
-                mover.with_config(&config)
+            // An added `heir: null` would change the template hash, and restart a running restore.
+            let mover = if config.options == restore::Options::default() {
+                mover.with_config(&mover::without(&config, &["heir"]))
             } else {
-                mover.with_config(&Extended::new(config, options))
+                mover.with_config(&config)
             };
             mover.with_store(store).deployment(runs)
         }
@@ -86,17 +89,15 @@ pub fn objects(resolved: &Resolved, state: &LinkState) -> Vec<Object> {
 
 fn restore_options(resolved: &Resolved) -> restore::Options {
     let own_store = resolved.follow.own_store;
-    let mut options = restore::Options::default();
-    options.heir = (own_store == Some(OwnStore::Restore)).then(|| mover::owner(resolved));
-    options.shard = resolved.shard.as_ref().map(|spec| {
-        let mut shard = Shard::default();
-        shard.index = spec.index;
-        shard.slots = (!spec.backups.survey).then(|| spec.slots.to_string());
-        shard.is_own_store = own_store.is_some();
-        shard.as_of = spec.backups.latest.as_ref().map(|it| it.0);
-        shard
-    });
-    options
+    restore::Options {
+        heir: (own_store == Some(OwnStore::Restore)).then(|| mover::owner(resolved)),
+        shard: resolved.shard.as_ref().map(|spec| Shard {
+            index: spec.index,
+            slots: (!spec.backups.survey).then(|| spec.slots.to_string()),
+            is_own_store: own_store.is_some(),
+            as_of: spec.backups.latest.as_ref().map(|it| it.0),
+        }),
+    }
 }
 
 fn cluster_options(resolved: &Resolved) -> cluster::Options {

@@ -27,6 +27,7 @@ use crate::api::{
 /// How far the gate is in use. The default is a group without one.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub struct GateState {
+    /// The agents' gate configuration, if the group has a gate.
     pub file: Option<GateFile>,
     /// Whether Services target the gate.
     pub is_routed: bool,
@@ -87,6 +88,7 @@ pub(super) fn change<K: Default + ResourceExt + Serialize>(
     *object = hash::stamp(std::mem::take(object));
 }
 
+/// Adds the gate's file to the data pods' ConfigMap.
 pub fn write(config_map: &mut ConfigMap, file: GateFile) {
     let text = serde_json::json!(file).to_string();
     config_map
@@ -118,6 +120,7 @@ fn ports(service: &mut Service) -> &mut Vec<ServicePort> {
         .get_or_insert_default()
 }
 
+/// Points a Service at the gate.
 pub fn route(service: &mut Service) {
     for port in ports(service) {
         if let Some(target) = gate_port(port.name.as_deref()) {

@@ -15,7 +15,7 @@ use k8s_openapi::{
 };
 use pipeline_mover_api::{CONFIG_ENV, Group, HEALTH_PATH, Owner, PROGRAM, STATUS_PORT, Store};
 use serde::Serialize;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::{
     hash, made_for,
@@ -335,4 +335,13 @@ impl<'a> Mover<'a> {
             status: None,
         })
     }
+}
+
+/// A configuration without some of its top-level keys.
+pub(super) fn without(config: &impl Serialize, keys: &[&str]) -> Value {
+    let mut config = json!(config);
+    if let Some(fields) = config.as_object_mut() {
+        fields.retain(|key, _| !keys.contains(&key.as_str()));
+    }
+    config
 }

@@ -41,10 +41,8 @@ pub const DATA_FOLDER: &str = "/data";
 /// makes no other use of it, and nobody can change it while the server runs.
 pub const NAME_DIRECTIVE: &str = "cluster-config-file";
 /// Makes an empty replica load a full sync from the socket, without writing it to disk first.
-#[doc(hidden)]
 pub const DISKLESS_LOAD: (&str, &str) = ("repl-diskless-load", "on-empty-db");
 /// Spares the master the CPU time of compressing a full sync. Snapshots get larger.
-#[doc(hidden)]
 pub const NO_COMPRESSION: (&str, &str) = ("rdbcompression", "no");
 
 /// Where server and agent have the data.
@@ -231,7 +229,6 @@ pub fn told_name(config: &BTreeMap<String, String>) -> Option<&str> {
 }
 
 /// The text of redis.conf, also for a shard.
-#[doc(hidden)]
 #[must_use]
 pub fn text_for(resolved: &Resolved) -> String {
     let data = &resolved.data;

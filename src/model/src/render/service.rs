@@ -20,9 +20,7 @@ use crate::api::{
     resolved::Resolved,
 };
 
-#[doc(hidden)]
 pub mod external;
-#[doc(hidden)]
 pub mod pod;
 pub mod slice;
 
@@ -113,7 +111,6 @@ pub(super) fn with_fallback(mut service: Service, reads_from_master: bool) -> Se
 }
 
 /// Makes a stamped Service ignore readiness, if it selects the Dukes.
-#[doc(hidden)]
 pub fn publish_unready_dukes(service: &mut Service) {
     if let Some(spec) = service
         .spec
@@ -127,7 +124,6 @@ pub fn publish_unready_dukes(service: &mut Service) {
 }
 
 /// Makes the stamped Service of a single data pod select that pod only if it is labelled as the master.
-#[doc(hidden)]
 pub fn restrict_to_master(service: &mut Service) {
     let selector = service.spec.as_mut().and_then(|it| it.selector.as_mut());
     if let Some(selector) = selector.filter(|it| it.contains_key(POD_NAME)) {
@@ -143,7 +139,6 @@ fn selects(spec: &ServiceSpec, role: &str) -> bool {
 }
 
 /// The Services of `spec.services.additional`.
-#[doc(hidden)]
 pub fn additional(resolved: &Resolved) -> impl Iterator<Item = Service> {
     resolved.services.additional.iter().map(|service| {
         let (component, role) = match service.target {
@@ -252,8 +247,8 @@ mod tests {
 
     use super::*;
     use crate::{
-        api::resource::Pipeline,
-        controller::resolve::{Defaults, resolve_spec},
+        api::Pipeline,
+        controller::resolve::{Defaults, resolve},
     };
 
     fn rendered(services: &Value) -> Vec<Service> {
@@ -261,7 +256,7 @@ mod tests {
         let spec =
             json!({ "auth": {}, "networking": { "external": external }, "services": services });
         let pipeline = Pipeline::new("tea", serde_json::from_value(spec).unwrap());
-        let resolved = resolve_spec(&pipeline, &Defaults::default()).unwrap();
+        let resolved = resolve(&pipeline, &Defaults::default()).unwrap();
         let mut all = vec![hash::stamp(data(&resolved))];
         all.extend(optional(&resolved, 1, false));
         all.extend(pod::services(&resolved, &[(0, None)].into()));

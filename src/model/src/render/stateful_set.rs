@@ -78,7 +78,6 @@ pub fn stateful_set(resolved: &Resolved) -> StatefulSet {
 }
 
 /// Volumes go with the Pipeline only if the spec says so, and never by scaling in alone.
-#[doc(hidden)]
 #[must_use]
 pub fn retention(keep: bool) -> StatefulSetPersistentVolumeClaimRetentionPolicy {
     let deleted = if keep { "Retain" } else { "Delete" };
@@ -89,7 +88,6 @@ pub fn retention(keep: bool) -> StatefulSetPersistentVolumeClaimRetentionPolicy 
 }
 
 /// The size that a claim requests.
-#[doc(hidden)]
 #[must_use]
 pub fn requested_size(claim: &PersistentVolumeClaimSpec) -> Option<&Quantity> {
     claim.resources.as_ref()?.requests.as_ref()?.get("storage")

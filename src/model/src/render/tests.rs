@@ -9,8 +9,8 @@ use serde_json::{Value, json};
 use super::*;
 use crate::certificate::{Authority, split};
 use crate::{
-    api::resource::Pipeline,
-    controller::resolve::{Defaults, resolve_spec},
+    api::Pipeline,
+    controller::resolve::{Defaults, resolve},
     kubernetes::decode::Decode as _,
 };
 
@@ -51,13 +51,13 @@ fn resolved(spec: Value) -> Resolved {
     let mut pipeline = Pipeline::new("shop", serde_json::from_value(spec).unwrap());
     pipeline.metadata.namespace = Some("market".to_owned());
     pipeline.metadata.uid = Some("0b5e55ed".to_owned());
-    resolve_spec(&pipeline, &Defaults::default()).unwrap()
+    resolve(&pipeline, &Defaults::default()).unwrap()
 }
 
 /// Why a spec is refused.
 fn refusal(spec: Value) -> String {
     let pipeline = Pipeline::new("shop", serde_json::from_value(spec).unwrap());
-    resolve_spec(&pipeline, &Defaults::default())
+    resolve(&pipeline, &Defaults::default())
         .unwrap_err()
         .to_string()
 }
@@ -174,7 +174,7 @@ fn is_within(written: &Value, read: &Value) -> bool {
 #[test]
 fn every_example_renders_as_reviewed() {
     for (name, pipeline, _) in examples() {
-        let resolved = resolve_spec(&pipeline, &Defaults::default()).unwrap();
+        let resolved = resolve(&pipeline, &Defaults::default()).unwrap();
         let text: Vec<String> = values(&rendered(&resolved))
             .iter()
             .map(|object| serde_saphyr::to_string(object).unwrap())
@@ -272,7 +272,7 @@ fn selectors_use_our_fixed_labels_only() {
 fn no_password_leaves_the_secret() {
     let passwords = passwords();
     for (name, pipeline, _) in examples() {
-        let resolved = resolve_spec(&pipeline, &Defaults::default()).unwrap();
+        let resolved = resolve(&pipeline, &Defaults::default()).unwrap();
         let objects = rendered(&resolved);
         for object in values(&objects)
             .iter()
@@ -326,7 +326,7 @@ fn a_duke_knows_what_is_promised_before_it_is_told() {
         (json!({ "pipeline": { "replicas": 2 } }), ("async", 0)),
     ] {
         let pipeline = Pipeline::new("demo", serde_json::from_value(spec.clone()).unwrap());
-        let resolved = resolve_spec(&pipeline, &Defaults::default()).unwrap();
+        let resolved = resolve(&pipeline, &Defaults::default()).unwrap();
         let text = duke_config::text(&resolved, None);
         let known = duke_core::settings::parse(&text).unwrap().master;
         assert_eq!(
@@ -340,7 +340,7 @@ fn a_duke_knows_what_is_promised_before_it_is_told() {
 #[test]
 fn a_duke_reads_what_is_rendered_for_it() {
     for (name, pipeline, _) in examples() {
-        let resolved = resolve_spec(&pipeline, &Defaults::default()).unwrap();
+        let resolved = resolve(&pipeline, &Defaults::default()).unwrap();
         let settings = duke_core::settings::parse(&duke_config::text(&resolved, None)).unwrap();
         assert_eq!(settings.group, crate::api::MASTER_NAME, "{name}");
         assert_eq!(settings.port, crate::api::DUKE_PORT, "{name}");
@@ -425,7 +425,7 @@ fn volumes_outlive_a_pipeline_unless_told_otherwise() {
 #[test]
 fn clients_are_told_of_the_former_authority_while_it_is_replaced() {
     let (_, pipeline, _) = examples().into_iter().next().unwrap();
-    let resolved = resolve_spec(&pipeline, &Defaults::default()).unwrap();
+    let resolved = resolve(&pipeline, &Defaults::default()).unwrap();
     let made = || Authority::new("pipeline-tea", jiff::Timestamp::UNIX_EPOCH).unwrap();
     let (former, present) = (made(), made());
     let [former, own] = [&former, &present].map(|authority| authority.certificate.clone());

@@ -29,12 +29,14 @@ pub struct Config {
     /// Where to serve the status.
     #[serde(default)]
     pub listen: Listen,
+    /// The optional settings.
+    #[serde(flatten)]
+    pub options: Options,
 }
 
-/// Further settings, which [extend](crate::Extended) the configuration.
+/// The optional part of the configuration.
 #[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(default, rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct Options {
     /// The Service of the master. With it, the archiver follows the master while no replica continues the archive, and
     /// outlasts servers that stop at the same time as it does.

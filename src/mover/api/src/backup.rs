@@ -31,12 +31,14 @@ pub struct Config {
     pub keep_days: u32,
     /// Where to write the [`Report`]: the container's termination message path.
     pub report_file: Option<PathBuf>,
+    /// The optional settings.
+    #[serde(flatten)]
+    pub options: Options,
 }
 
-/// Further settings, which [extend](crate::Extended) the configuration.
+/// The optional part of the configuration.
 #[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(default, rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct Options {
     /// Take the store over from a former Pipeline of the same namespace and name that no longer writes there.
     pub inherits: bool,

@@ -1,4 +1,4 @@
-//! Adds fields to a configuration or status without changing its released type.
+//! Joins the link's configuration with its cluster options.
 
 use serde::{Deserialize, Serialize};
 

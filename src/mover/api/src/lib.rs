@@ -14,16 +14,13 @@ pub mod fork;
 mod format;
 mod group;
 pub mod link;
-#[doc(hidden)]
 pub mod patterns;
 mod position;
 pub mod published;
 pub mod restore;
-#[doc(hidden)]
 pub mod session;
 pub mod shard;
 mod store;
-#[doc(hidden)]
 pub mod usage;
 
 pub use self::{

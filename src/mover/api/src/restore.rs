@@ -21,12 +21,14 @@ pub struct Config {
     /// Where to accept its servers and serve the status.
     #[serde(default)]
     pub listen: Listen,
+    /// The optional settings.
+    #[serde(flatten)]
+    pub options: Options,
 }
 
-/// Further settings, which [extend](crate::Extended) the configuration.
+/// The optional part of the configuration.
 #[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(default, rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct Options {
     /// The Pipeline that continues to back up to this store. The mover takes the store over for it, and restores the
     /// newest recoverable state in place of the target.
@@ -77,12 +79,14 @@ pub struct Status {
     pub end: Option<Position>,
     /// The number of connected servers that have acknowledged `end`.
     pub servers_done: u32,
+    /// Empty until the target is found.
+    #[serde(flatten)]
+    pub coverage: Coverage,
 }
 
-/// What the store holds besides the target. It [extends](crate::Extended) the status once the target is found.
+/// What the store holds besides the target.
 #[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(default, rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct Coverage {
     /// The Pipeline that writes to the store.
     pub owner: Option<Owner>,

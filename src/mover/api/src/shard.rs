@@ -20,7 +20,6 @@ pub fn root(url: &str, index: u16) -> &str {
 /// The shard that a restore is for.
 #[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(default, rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct Shard {
     /// Its number.
     pub index: u16,

@@ -148,12 +148,10 @@ impl<'a> Sources<'a> {
 
     /// Asks the Services and all known addresses at once.
     async fn survey(&mut self, view: &View) -> Survey {
-        let Archiver {
-            config, options, ..
-        } = self.archiver;
+        let Archiver { config, .. } = self.archiver;
         let mut questions = FuturesUnordered::new();
         questions.push(self.ask(Route::Replicas, config.replicas.clone()));
-        if let Some(master) = &options.master {
+        if let Some(master) = &config.options.master {
             questions.push(self.ask(Route::Master, master.clone()));
             questions.extend(self.control.take().map(ask_again));
         }
@@ -205,7 +203,7 @@ impl<'a> Sources<'a> {
 
     /// Remembers the addresses of a server's master and replicas.
     fn learn(&mut self, info: &Info) {
-        if self.archiver.options.master.is_none() {
+        if self.archiver.config.options.master.is_none() {
             return;
         }
         let replicas = info

@@ -196,13 +196,15 @@ impl Plan {
 
 /// What the store holds, leaving the archive aside. A restore needs no readable owner.
 async fn backups_coverage(store: &Store, backups: &[Backup]) -> Result<Coverage, Failure> {
-    let mut coverage = Coverage::default();
-    coverage.latest = backups.last().map(|backup| backup.time);
-    coverage.owner = match owner::read(store).await {
+    let owner = match owner::read(store).await {
         Err(failure) if failure.cause == Cause::StoreUnavailable => return Err(failure),
         read => read.ok().flatten(),
     };
-    Ok(coverage)
+    Ok(Coverage {
+        owner,
+        latest: backups.last().map(|backup| backup.time),
+        ..Coverage::default()
+    })
 }
 
 /// Fails if the newest manifest is unreadable: an older backup must be the user's choice.

@@ -4,7 +4,10 @@ use std::collections::{HashMap, HashSet};
 use std::net::{IpAddr, SocketAddr};
 use std::time::{Duration, Instant};
 
-use pipeline_mover_api::{Cause, Failure, Position, restore::Status};
+use pipeline_mover_api::{
+    Cause, Failure, Position,
+    restore::{Coverage, Status},
+};
 use tracing::{info, warn};
 
 use super::plan::Plan;
@@ -105,8 +108,9 @@ impl Progress {
         }
     }
 
-    pub(super) fn status(&self, plan: Option<&Plan>, history: &str) -> Status {
+    pub(super) fn status(&self, plan: Option<&Plan>, history: &str, coverage: Coverage) -> Status {
         Status {
+            coverage,
             serving: plan.is_some(),
             failure: self.failure.as_ref().map(|(failure, _)| failure.clone()),
             backup: plan.and_then(Plan::backup).cloned(),

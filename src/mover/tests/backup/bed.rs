@@ -55,6 +55,7 @@ impl Bed {
             master: Some(service::at(master.port)),
             keep_days: 7,
             report_file: Some(mover::REPORT.into()),
+            options: backup::Options::default(),
         };
         Self {
             master,
@@ -134,6 +135,7 @@ impl Bed {
                 replicas,
                 interval_millis,
                 listen: LOOPBACK,
+                options: archive::Options::default(),
             },
         )
     }
@@ -170,6 +172,7 @@ impl Bed {
                 target,
                 group,
                 listen: LOOPBACK,
+                options: restore::Options::default(),
             },
         )
     }

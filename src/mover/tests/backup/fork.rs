@@ -4,8 +4,8 @@ mod released;
 
 use std::fs;
 
-use pipeline_mover_api::backup::{Completed, Options};
-use pipeline_mover_api::{Extended, archive, fork};
+use pipeline_mover_api::backup::Completed;
+use pipeline_mover_api::{archive, fork};
 
 use crate::bed::mover::{Archiver, Job, LOOPBACK};
 use crate::bed::{Bed, process::until};
@@ -27,10 +27,9 @@ fn restored(first: &Bed, uid: &str) -> (Bed, Option<String>) {
 }
 
 fn back_up(bed: &Bed, kept_data: Option<&str>) -> Completed {
-    let mut options = Options::default();
-    (options.inherits, options.kept_data) = (true, kept_data.map(str::to_owned));
+    let mut config = bed.config.clone();
+    (config.options.inherits, config.options.kept_data) = (true, kept_data.map(str::to_owned));
     bed.replica.catch_up(&bed.master);
-    let config = Extended::new(&bed.config, options);
     Job::start(&config, "").finish().unwrap()
 }
 
@@ -42,10 +41,13 @@ fn start_archiver(bed: &Bed, kept_data: &str) -> Archiver {
         replicas: bed.config.replicas.clone(),
         interval_millis: 100,
         listen: LOOPBACK,
+        options: archive::Options {
+            inherits: true,
+            kept_data: Some(kept_data.to_owned()),
+            ..archive::Options::default()
+        },
     };
-    let mut options = archive::Options::default();
-    (options.inherits, options.kept_data) = (true, Some(kept_data.to_owned()));
-    Archiver::start("archive", &Extended::new(config, options))
+    Archiver::start("archive", &config)
 }
 
 /// Takes a backup that ended long enough ago for a takeover.

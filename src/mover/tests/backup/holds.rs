@@ -2,9 +2,8 @@
 
 use std::fs;
 
-use pipeline_mover_api::backup::Options;
 use pipeline_mover_api::catalogue::Hold;
-use pipeline_mover_api::{Extended, fork, restore::Target};
+use pipeline_mover_api::{fork, restore::Target};
 
 use crate::bed::mover::Job;
 use crate::bed::{Bed, process::until, server::Server};
@@ -17,10 +16,10 @@ fn without_retention() -> Bed {
 
 /// Takes a backup, and returns the holds that it reports.
 fn back_up(bed: &Bed, release: &[&str]) -> Vec<Hold> {
-    let mut options = Options::default();
-    options.release = release.iter().map(|it| (*it).to_owned()).collect();
+    let mut config = bed.config.clone();
+    config.options.release = release.iter().map(|it| (*it).to_owned()).collect();
     bed.replica.catch_up(&bed.master);
-    let completed = Job::start(&Extended::new(&bed.config, options), "").finish();
+    let completed = Job::start(&config, "").finish();
     completed.unwrap().held.unwrap()
 }
 

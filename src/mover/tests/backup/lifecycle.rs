@@ -1,14 +1,14 @@
 //! The archive through planned changes, through the end of its group, and into the group that inherits it.
 
 use pipeline_mover_api::restore::{self, Coverage, Target};
-use pipeline_mover_api::{Cause, Extended, archive, backup};
+use pipeline_mover_api::{Cause, archive, backup};
 
 use crate::bed::mover::{Archiver, LOOPBACK, Running};
 use crate::bed::process::until;
 use crate::bed::service::{self, Service};
 use crate::bed::{Bed, assert_failure, server::Server};
 
-type Heir = Running<Extended<restore::Status, Coverage>>;
+type Heir = Running<restore::Status>;
 
 /// An archiver as the operator configures it.
 fn start_archiver(bed: &Bed, interval_millis: u64) -> Archiver {
@@ -27,11 +27,13 @@ fn start_archiver(bed: &Bed, interval_millis: u64) -> Archiver {
         replicas,
         interval_millis,
         listen: LOOPBACK,
+        options: archive::Options {
+            master,
+            inherits: true,
+            ..archive::Options::default()
+        },
     };
-    let mut options = archive::Options::default();
-    options.master = master;
-    options.inherits = true;
-    Archiver::start("archive", &Extended::new(config, options))
+    Archiver::start("archive", &config)
 }
 
 fn start_heir(bed: &Bed) -> Heir {
@@ -46,22 +48,24 @@ fn start_heir(bed: &Bed) -> Heir {
         target: Target::LatestTime,
         group,
         listen: LOOPBACK,
+        options: restore::Options {
+            heir: Some(owner),
+            shard: None,
+        },
     };
-    let mut options = restore::Options::default();
-    options.heir = Some(owner);
-    Heir::start("restore", &Extended::new(config, options))
+    Heir::start("restore", &config)
 }
 
 /// Restores a new master and its replica from the store.
 pub(crate) fn recover(bed: &mut Bed) -> Coverage {
     let heir = start_heir(bed);
     let port = |line: &str| serde_json::from_str::<serde_json::Value>(line).ok()?["port"].as_u64();
-    heir.wait("it serves", |status| status.base.serving.then_some(()));
+    heir.wait("it serves", |status| status.serving.then_some(()));
     let port = heir.process.log().lines().find_map(port).unwrap();
     let server = Server::start("");
     server.follow(port.try_into().unwrap());
     let coverage = heir.wait("the server has all the data", |status| {
-        server.has(&status.base.end?).then_some(status.extra)
+        server.has(&status.end?).then_some(status.coverage)
     });
     server.run("REPLICAOF NO ONE");
     bed.replica = server.add_replica("");
@@ -240,7 +244,7 @@ fn an_heir_waits_for_a_live_group() {
     let mut bed = Bed::new("");
     let archiver = bed.archive();
     bed.config.owner.uid = "heir".into();
-    let failure = start_heir(&bed).wait("it is refused", |status| status.base.failure);
+    let failure = start_heir(&bed).wait("it is refused", |status| status.failure);
     assert_failure(&failure, Cause::StoreOwnedByOther, "still writes");
     archiver.catch_up(&bed.master);
     assert_eq!(bed.catalogue().owner.unwrap().uid, "1");

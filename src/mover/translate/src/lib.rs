@@ -19,7 +19,6 @@ mod rules;
 mod snapshot;
 #[cfg(test)]
 mod tests;
-#[doc(hidden)]
 pub mod walk;
 
 pub use self::{

@@ -4,27 +4,30 @@ use std::path::PathBuf;
 
 use clap::{Args, Parser, Subcommand, ValueEnum, ValueHint};
 
-pub mod backup;
-pub mod promote;
+use crate::api::shard::SHARDS_MAX;
+
+pub(crate) mod backup;
+pub(crate) mod data;
+pub(crate) mod promote;
 
 /// Inspect and operate Pipelines: highly available Redis and Valkey groups.
 #[derive(Clone, Debug, Parser)]
 #[command(name = "kubectl-pipeline", bin_name = "kubectl pipeline", version)]
-pub struct Arguments {
+pub(crate) struct Arguments {
     /// What to do.
     #[command(subcommand)]
-    pub command: Command,
+    pub(crate) command: Command,
     /// Namespace of the Pipeline. Defaults to the namespace of the kubeconfig context.
     #[arg(short, long, global = true, value_hint = ValueHint::Other)]
-    pub namespace: Option<String>,
+    pub(crate) namespace: Option<String>,
     /// Kubeconfig context. Defaults to the current context.
     #[arg(long, global = true, value_hint = ValueHint::Other)]
-    pub context: Option<String>,
+    pub(crate) context: Option<String>,
 }
 
 /// What to do.
 #[derive(Clone, Debug, Eq, PartialEq, Subcommand)]
-pub enum Command {
+pub(crate) enum Command {
     /// Show the master, replicas, Dukes and any problems.
     Status {
         /// Pipeline name. Optional if the namespace has only one.
@@ -147,17 +150,7 @@ pub enum Command {
     ///
     /// The command copies no data and does not change the cluster. The exit code is 0 for a complete conversion, 3 if standard
     /// error lists settings to review, and 1 for unusable input.
-    Import {
-        /// File to read. Defaults to standard input.
-        #[arg(value_name = "FILE", value_hint = ValueHint::FilePath)]
-        file: Option<PathBuf>,
-        /// Name of the result when converting chart values or a Pipeline.
-        #[arg(long, default_value = "redis", value_hint = ValueHint::Other)]
-        name: String,
-        /// Make the Pipeline a standby of the old deployment. For chart values, --name must be the release name.
-        #[arg(long)]
-        follow: bool,
-    },
+    Import(ImportArguments),
     /// Print the shell completion script
     ///
     /// Requires kubectl 1.26 or later with its own completion enabled. Install the script on your PATH:
@@ -173,47 +166,94 @@ pub enum Command {
         #[arg(last = true)]
         words: Vec<String>,
     },
+    /// Kill the master under a test writer, and report the write gap and lost writes.
+    ///
+    /// A temporary pod writes numbered keys under the prefix `pipeline-drill:`, as a Sentinel client would. The command then
+    /// kills the master's server process, waits until the group is Ready again and deletes the keys. Applications experience
+    /// a real failover.
+    Drill(data::DrillArguments),
+    /// List all groups with their versions, pending updates, next windows and obstacles.
+    Fleet(data::FleetArguments),
+    /// Show what fills the memory: key patterns, the largest keys, and buffers.
+    ///
+    /// A temporary pod reads a replica's snapshot, or a backup. Only a group with one data pod has its master fork for that.
+    /// BACKUP is an ID, `latest`, or a time such as 24h for the newest backup up to then. Values are never shown.
+    Memory(data::MemoryArguments),
+    /// Show what loads the master: commands, clients by workload, the slow log and written keys.
+    ///
+    /// A temporary pod reads the master's statistics every two seconds. It does not use MONITOR, and values are never shown.
+    Top(data::TopArguments),
+    /// Search the archive for writes.
+    ///
+    /// Requires `spec.backup.continuous`. A time can be absolute, such as '2027-01-01 12:00 UTC' or 14:05, or relative, such as 2h.
+    /// One without a zone is local time.
+    Writes(data::WritesArguments),
+    /// Return the keys that were written in a period to their state before it.
+    ///
+    /// Shows the plan, asks, takes a backup and repairs the keys in the running group. Keys that were written after the period
+    /// are left alone. An interrupted undo can be repeated. Requires `spec.backup.continuous`.
+    Undo(data::UndoArguments),
+}
+
+#[derive(Args, Clone, Debug, Eq, PartialEq)]
+pub(crate) struct ImportArguments {
+    /// File to read. Defaults to standard input.
+    #[arg(value_name = "FILE", value_hint = ValueHint::FilePath)]
+    pub(crate) file: Option<PathBuf>,
+    /// Name of the result when converting chart values or a Pipeline.
+    #[arg(long, default_value = "redis", value_hint = ValueHint::Other)]
+    pub(crate) name: String,
+    /// Make the Pipeline a standby of the old deployment. For chart values, --name must be the release name.
+    #[arg(long)]
+    pub(crate) follow: bool,
+    /// Write a sharded Pipeline with this many shards, from any source or from a Pipeline. A cluster defaults to its own number.
+    #[arg(long, value_name = "NUMBER", value_hint = ValueHint::Other)]
+    #[arg(value_parser = clap::value_parser!(u16).range(1..=i64::from(SHARDS_MAX)))]
+    pub(crate) shards: Option<u16>,
+    /// Convert a source with one server to a group of one pod, without a separate Duke pod.
+    #[arg(long, conflicts_with = "shards")]
+    pub(crate) one_pod: bool,
 }
 
 /// Whose logs, and how much of them.
 #[derive(Args, Clone, Debug, Default, Eq, PartialEq)]
-pub struct LogArguments {
+pub(crate) struct LogArguments {
     /// Pipeline name. Optional if the namespace has only one.
-    pub name: Option<String>,
+    pub(crate) name: Option<String>,
     /// Whose.
     #[command(flatten)]
-    pub half: Half,
+    pub(crate) half: Half,
     /// Stream new lines.
     #[arg(short, long)]
-    pub follow: bool,
+    pub(crate) follow: bool,
     /// Print the logs of the previous container instances.
     #[arg(short, long)]
-    pub previous: bool,
+    pub(crate) previous: bool,
     /// Lines per container, or -1 for all. Defaults to 10, or to all with --since.
     #[arg(long, allow_negative_numbers = true)]
-    pub tail: Option<i64>,
+    pub(crate) tail: Option<i64>,
     /// Only print lines newer than this, such as 5s, 2m or 3h.
     #[arg(long, value_name = "DURATION", value_hint = ValueHint::Other)]
-    pub since: Option<String>,
+    pub(crate) since: Option<String>,
     /// Options to pass to `kubectl logs`.
     #[arg(last = true)]
-    pub words: Vec<String>,
+    pub(crate) words: Vec<String>,
 }
 
 /// Which pods of a group; all of them if neither is said.
 #[derive(Args, Clone, Copy, Debug, Default, Eq, PartialEq)]
-pub struct Half {
+pub(crate) struct Half {
     /// Only print the logs of data pods.
     #[arg(long, conflicts_with = "dukes")]
-    pub data: bool,
+    pub(crate) data: bool,
     /// Only print the logs of Dukes.
     #[arg(long)]
-    pub dukes: bool,
+    pub(crate) dukes: bool,
 }
 
 /// How programs want it.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, ValueEnum)]
-pub enum Format {
+pub(crate) enum Format {
     /// JSON.
     Json,
     /// YAML.
@@ -254,5 +294,37 @@ mod tests {
         };
         assert_eq!(arguments.command, wanted);
         assert_eq!(arguments.namespace.as_deref(), Some("tea"));
+    }
+
+    fn parse(line: &str) -> Result<Arguments, clap::Error> {
+        Arguments::try_parse_from(["plugin"].into_iter().chain(line.split(' ')))
+    }
+
+    #[test]
+    fn import_takes_a_supported_number_of_shards() {
+        let shards = |line| {
+            parse(line).map(|it| {
+                let Command::Import(import) = it.command else {
+                    panic!("{line}")
+                };
+                import.shards
+            })
+        };
+        assert_eq!(shards("import").unwrap(), None);
+        assert_eq!(shards("import --follow --shards 32").unwrap(), Some(32));
+        assert!(shards("import --shards 0").is_err() && shards("import --shards 33").is_err());
+        assert!(shards("import --shards 2 --one-pod").is_err());
+    }
+
+    #[test]
+    fn a_change_to_the_running_group_needs_an_explicit_target() {
+        for line in [
+            "restore shop --in-place",
+            "restore shop --in-place --backup latest --into new",
+            "restore shop --no-backup",
+            "undo shop --from 2h",
+        ] {
+            assert!(parse(line).is_err(), "{line}");
+        }
     }
 }

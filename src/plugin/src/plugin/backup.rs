@@ -8,7 +8,6 @@ use super::{
     arguments::backup::BackupCommand,
     backup_job::{back_up_and_release, cron_job, require_backups},
     cluster::Cluster,
-    command_line::Options,
     manifest::{self, Manifest},
     sharded::{Sharded, Subject},
 };
@@ -23,13 +22,12 @@ mod sharded;
 
 pub(super) async fn run(
     command: BackupCommand,
-    options: &Options,
     namespace: Option<String>,
     context: Option<String>,
 ) -> anyhow::Result<()> {
     let (file, name) = match &command {
         BackupCommand::Backup { name, .. } => (None, Some(name.as_str())),
-        BackupCommand::Backups { name, .. } => (options.list.file.as_deref(), name.as_deref()),
+        BackupCommand::Backups { name, file, .. } => (file.as_deref(), name.as_deref()),
         BackupCommand::Restore(it) => (it.file.as_deref(), it.name.as_deref()),
     };
     let read = |file| manifest::read(file, name, namespace.as_deref());
@@ -38,9 +36,9 @@ pub(super) async fn run(
     // A dry run from a file needs no cluster.
     let cluster = Box::pin(Cluster::open(namespace, context)).await;
     if let BackupCommand::Restore(arguments) = &command
-        && options.restore.in_place
+        && arguments.in_place
     {
-        return Box::pin(in_place::run(&cluster?, arguments, &options.restore)).await;
+        return Box::pin(in_place::run(&cluster?, arguments)).await;
     }
     let (manifest, subject) = match (manifest, &cluster) {
         (Some(Manifest::Pipeline(it)), _) => (Some(*it), Subject::Other),
@@ -60,7 +58,7 @@ pub(super) async fn run(
         (None, Err(_)) => (None, Subject::Other),
     };
     match subject {
-        Subject::Sharded(it) => return Box::pin(run_sharded(command, options, cluster, &it)).await,
+        Subject::Sharded(it) => return Box::pin(run_sharded(command, cluster, &it)).await,
         Subject::Shard(parent) if matches!(command, BackupCommand::Restore(_)) => {
             bail!(
                 "a shard has only part of the keys; restore all shards: kubectl pipeline restore {parent}"
@@ -80,25 +78,24 @@ pub(super) async fn run(
             let ids = held::to_release(slice::from_ref(&pipeline), release, yes).await?;
             Box::pin(back_up_and_release(&cluster, &pipeline, no_wait, &ids)).await
         }
-        BackupCommand::Backups { name, all, output } => {
-            let image = options.list.image.as_deref();
+        BackupCommand::Backups {
+            name,
+            all,
+            output,
+            image,
+            ..
+        } => {
+            let image = image.as_deref();
             Box::pin(list::run(&cluster?, manifest, name, all, image, output)).await
         }
         BackupCommand::Restore(arguments) => {
-            Box::pin(restore::run(
-                cluster,
-                manifest,
-                &arguments,
-                &options.restore,
-            ))
-            .await
+            Box::pin(restore::run(cluster, manifest, &arguments)).await
         }
     }
 }
 
 async fn run_sharded(
     command: BackupCommand,
-    options: &Options,
     cluster: anyhow::Result<Cluster>,
     source: &Sharded,
 ) -> anyhow::Result<()> {
@@ -113,21 +110,18 @@ async fn run_sharded(
             let ids = held::to_release(&source.shards, release, yes).await?;
             sharded::back_up_all(&cluster, source, no_wait, &ids).await
         }
-        BackupCommand::Backups { all, output, .. } => {
-            let (all, image) = (
-                all || options.list.file.is_some(),
-                options.list.image.as_deref(),
-            );
+        BackupCommand::Backups {
+            all,
+            output,
+            file,
+            image,
+            ..
+        } => {
+            let (all, image) = (all || file.is_some(), image.as_deref());
             Box::pin(sharded::list(&cluster?, source, all, image, output)).await
         }
         BackupCommand::Restore(arguments) => {
-            Box::pin(restore::sharded::run(
-                cluster,
-                source,
-                &arguments,
-                &options.restore,
-            ))
-            .await
+            Box::pin(restore::sharded::run(cluster, source, &arguments)).await
         }
     }
 }

@@ -22,9 +22,8 @@ use super::{
 };
 use crate::{
     api::{
-        BackupSpec,
+        BackupSpec, Pipeline,
         mover::{COMPONENT, Task},
-        resource::Pipeline,
     },
     controller::observe::{
         MainContainer,

@@ -25,7 +25,7 @@ use super::{
     screen::Overview,
 };
 use crate::{
-    api::{label, names::Names, resource::Pipeline},
+    api::{Pipeline, label, names::Names},
     controller::event::SWITCHOVER_REFUSED,
     kubernetes::request::Api,
     render::tls::SOCKET,

@@ -12,7 +12,7 @@ use clap_complete::{
 };
 use kube::{ResourceExt, api::ListParams};
 
-use super::{cluster::Cluster, command_line, sharded};
+use super::{cluster::Cluster, sharded};
 
 /// The program that kubectl looks for.
 pub(super) const PROGRAM: &str = "#!/bin/sh\nexec kubectl-pipeline complete -- \"$@\"\n";
@@ -65,7 +65,7 @@ async fn names(words: &[String]) -> anyhow::Result<Vec<String>> {
 }
 
 fn offer(words: Vec<String>, pipelines: &[String]) -> String {
-    let mut command = command_line::command();
+    let mut command = super::command();
     let verbs: Vec<String> = command
         .get_subcommands()
         .filter(|verb| verb.get_name() != "import")

@@ -11,8 +11,8 @@ use tokio::time::sleep;
 
 use super::{
     agree,
+    arguments::data::DrillArguments,
     cluster::Cluster,
-    command_line::DrillArguments,
     error::describe,
     kubectl::cli::Place,
     order,
@@ -22,7 +22,7 @@ use super::{
     written,
 };
 use crate::{
-    api::{DUKE_PORT, Discovery, MASTER_NAME, Phase, resource::Pipeline},
+    api::{DUKE_PORT, Discovery, MASTER_NAME, Phase, Pipeline},
     controller::observe::PodFacts,
 };
 
@@ -146,7 +146,7 @@ async fn conduct(
     let announced = pipeline
         .status
         .as_ref()
-        .and_then(|it| it.added.discovery.as_ref());
+        .and_then(|it| it.discovery.as_ref());
     let is_written_to = PodFacts::of(master).is_some_and(|it| it.ip == ip.parse().ok())
         || announced.is_some_and(|it| it.hosts.get(&old) == Some(&ip));
     ensure!(

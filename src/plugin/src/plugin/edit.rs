@@ -112,7 +112,7 @@ mod tests {
     use kube::client::Body;
 
     use super::*;
-    use crate::api::resource::Pipeline;
+    use crate::api::Pipeline;
 
     fn entry(manager: &str, operation: &str, spec: &Value) -> Value {
         json!({ "manager": manager, "operation": operation, "fieldsV1": { "f:spec": spec } })

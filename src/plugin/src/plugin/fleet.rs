@@ -6,15 +6,13 @@ use kube::{ResourceExt as _, api::ListParams};
 use serde::Serialize;
 
 use super::{
-    cluster::Cluster, command_line::FleetArguments, progress::note, say, table::table, written,
+    arguments::data::FleetArguments, cluster::Cluster, progress::note, say, table::table, written,
 };
 use crate::{
     api::{
+        ConditionType, Pipeline,
+        Reason::{self, UpdateAvailable},
         maintenance::{UpdateStage, window::Window},
-        resource::{
-            ConditionType, Pipeline,
-            Reason::{self, UpdateAvailable},
-        },
     },
     kubernetes::request::Api,
 };
@@ -82,7 +80,7 @@ impl Row {
     fn of(pipeline: &Pipeline, now: Timestamp) -> Self {
         let spec = pipeline.spec.maintenance.clone().unwrap_or_default();
         let status = pipeline.status.clone().unwrap_or_default();
-        let state = status.added.maintenance.clone().unwrap_or_default();
+        let state = status.maintenance.clone().unwrap_or_default();
         let bounds = spec.grow_to.clone().unwrap_or_default();
         let update = state.update.filter(|it| it.stage != UpdateStage::Done);
         let opens = spec.window.as_ref();

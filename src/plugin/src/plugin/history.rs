@@ -9,7 +9,7 @@ use super::{
     error::describe,
     table::{age, columns},
 };
-use crate::api::{Failover, resource::Pipeline};
+use crate::api::{Failover, Pipeline};
 
 /// The past of one Pipeline, the newest first.
 #[derive(Clone, Debug, Serialize)]

@@ -11,10 +11,7 @@ use kube::ResourceExt as _;
 use serde_json::Value;
 
 use self::{conversion::Conversion, omission::Omissions};
-use crate::api::{
-    resource::{Pipeline, ShardedPipeline, ShardedPipelineSpec},
-    yaml,
-};
+use crate::api::{Pipeline, ShardedPipeline, ShardedPipelineSpec, yaml};
 
 pub(super) use self::{
     input::{BYTES_MAX, decode, documents},

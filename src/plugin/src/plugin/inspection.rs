@@ -11,7 +11,7 @@ use super::{
     session::pod::{self, Worker},
     sharded::Subject,
 };
-use crate::api::{follow, mover::Task, resource::Pipeline};
+use crate::api::{Pipeline, follow, mover::Task};
 
 /// A Pipeline, or the shards of a sharded one.
 pub(super) struct Inspected {

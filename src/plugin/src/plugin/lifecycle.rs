@@ -5,7 +5,7 @@ use kube::ResourceExt as _;
 use serde_json::json;
 
 use super::{cluster::Cluster, edit, say};
-use crate::api::{label, resource::Pipeline};
+use crate::api::{Pipeline, label};
 
 pub(super) async fn set_paused(cluster: &Cluster, name: &str, paused: bool) -> anyhow::Result<()> {
     let seen = Box::new(cluster.get(name).await?);

@@ -18,10 +18,7 @@ use serde_saphyr::Spanned;
 
 use super::{import, progress::note};
 use crate::{
-    api::{
-        GROUP, VERSION, crd,
-        resource::{Pipeline, ShardedPipeline},
-    },
+    api::{GROUP, Pipeline, ShardedPipeline, VERSION, crd},
     kubernetes::decode::Decode,
 };
 

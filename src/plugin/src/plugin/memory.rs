@@ -12,10 +12,10 @@ use pipeline_mover_api::{
 
 use self::report::Report;
 use super::{
+    arguments::data::MemoryArguments,
     backup_job::cron_job,
     chart::WIDTH,
     cluster::Cluster,
-    command_line::MemoryArguments,
     inspection::{self, Inspected, has_replicas, with_current_image},
     progress::note,
     say,

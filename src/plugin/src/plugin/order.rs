@@ -19,11 +19,7 @@ use super::{
     screen::Candidate,
 };
 use crate::{
-    api::{
-        label,
-        names::Names,
-        resource::{ConditionType, Pipeline, Reason},
-    },
+    api::{ConditionType, Pipeline, Reason, label, names::Names},
     controller::observe::PodFacts,
     kubernetes::request::Api,
     render::user::rotation::WITH_CLIENTS,
@@ -137,7 +133,7 @@ pub(super) async fn switch_over(
     pod: &str,
 ) -> anyhow::Result<()> {
     let now = order(&cluster.pipelines, seen, (label::SWITCHOVER_TO, pod)).await?;
-    let master = now.and_then(|now| now.status?.base.master);
+    let master = now.and_then(|now| now.status?.master);
     if master.as_deref() == Some(pod) {
         return Ok(());
     }

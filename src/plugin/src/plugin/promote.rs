@@ -18,7 +18,7 @@ use super::{
     agree, arguments::promote::PromoteArguments, ask, cluster::Cluster, edit,
     remedy::spent_standby as spent, say, terminal,
 };
-use crate::api::{Promote, resource::Pipeline};
+use crate::api::{Pipeline, Promote};
 
 mod fence;
 mod force;

@@ -4,9 +4,7 @@ use kube::ResourceExt as _;
 use serde::Serialize;
 
 use crate::api::{
-    Durability, label,
-    resolved::default_durability,
-    resource::{DataSpec, Pipeline, PipelineSpec},
+    DataSpec, Durability, Pipeline, PipelineSpec, label, resolved::default_durability,
 };
 
 /// What a group's effective spec sets.
@@ -143,7 +141,7 @@ impl Protections {
 /// Whether the status shows which defaults the group has. One that runs without a record of them has none.
 fn has_defaults(pipeline: &Pipeline) -> bool {
     let mut status = pipeline.status.iter();
-    status.any(|it| it.image.is_some() || it.added.defaults.is_some())
+    status.any(|it| it.image.is_some() || it.defaults.is_some())
 }
 
 /// The spec that gives a new group exactly the protections of `source`. Returns `None` for a manifest without a status, which

@@ -1,6 +1,6 @@
 //! What a person can do about each reason of a condition. Pure.
 
-use crate::api::resource::Reason;
+use crate::api::Reason;
 
 const EDIT: &str = "Correct the spec: kubectl edit pipeline {}";
 

@@ -9,9 +9,9 @@ use pipeline_mover_api::session::{Counts, Event, Key, LiveShard, Request};
 
 use super::{
     agree,
+    arguments::data::RepairOptions,
     backup_job::{back_up, cron_job, require_backups},
     cluster::Cluster,
-    command_line::RepairOptions,
     error::describe,
     session::{
         PodRequest, Session,
@@ -19,7 +19,7 @@ use super::{
     },
     sharded::{Sharded, Subject},
 };
-use crate::api::{resource::Pipeline, shard, shard_backup::ShardedRestore};
+use crate::api::{Pipeline, shard, shard_backup::ShardedRestore};
 
 /// The running groups that a command changes: a Pipeline, the shards of a sharded Pipeline, or one of those.
 pub(super) struct Groups {

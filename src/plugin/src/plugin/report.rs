@@ -32,11 +32,7 @@ use super::{
     screen::Overview,
 };
 use crate::{
-    api::{
-        names::Names,
-        resource::{Pipeline, ShardedPipeline},
-        yaml,
-    },
+    api::{Pipeline, ShardedPipeline, names::Names, yaml},
     kubernetes::{error::is_unknown_kind, kind::Kind, request::Api},
 };
 

@@ -17,13 +17,12 @@ use super::{
 };
 use crate::{
     api::{
-        ExternalEndpoint, FollowStage, FollowStatus, Node, Phase, PipelineStatus, Plaintext,
-        SyncProgress,
+        ConditionType, ExternalEndpoint, FollowStage, FollowStatus, Node, Phase, Pipeline,
+        PipelineStatus, Plaintext, SyncProgress,
         external::Target,
         follow,
         label::{self, Component},
         mover,
-        resource::{ConditionType, Pipeline},
     },
     controller::observe::PodFacts,
 };
@@ -161,7 +160,7 @@ pub(super) struct PodLine {
 impl Overview {
     /// Reads an effective Pipeline and its pods.
     pub(super) fn of(pipeline: &Pipeline, pods: &[Pod]) -> Self {
-        let status = pipeline.status.clone().unwrap_or_default().base;
+        let status = pipeline.status.clone().unwrap_or_default();
         let node = |pod: &Pod| {
             let mut nodes = status.nodes.iter();
             nodes.find(|node| Some(&node.pod) == pod.metadata.name.as_ref())

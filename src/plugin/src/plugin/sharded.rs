@@ -8,7 +8,6 @@ use serde_json::{Value, json};
 use super::{
     arguments::{Command, LogArguments},
     cluster::Cluster,
-    command_line::Added,
     edit,
     kubectl::logs,
     order,
@@ -18,11 +17,7 @@ use super::{
     say,
 };
 use crate::{
-    api::{
-        PipelineStatus, label,
-        names::Names,
-        resource::{Pipeline, ShardedPipeline, Status},
-    },
+    api::{Pipeline, PipelineStatus, ShardedPipeline, label, names::Names},
     kubernetes::request::Api,
 };
 
@@ -210,15 +205,12 @@ pub(super) fn as_pipeline(parent: &ShardedPipeline) -> Pipeline {
     Pipeline {
         metadata: parent.metadata.clone(),
         spec: parent.spec.template.clone(),
-        status: parent.status.clone().map(|it| {
-            let mut status = Status::from(PipelineStatus {
-                observed_generation: it.observed_generation,
-                image: it.image,
-                conditions: it.conditions,
-                ..PipelineStatus::default()
-            });
-            status.added.defaults = it.defaults;
-            status
+        status: parent.status.clone().map(|it| PipelineStatus {
+            observed_generation: it.observed_generation,
+            image: it.image,
+            conditions: it.conditions,
+            defaults: it.defaults,
+            ..PipelineStatus::default()
         }),
     }
 }
@@ -247,9 +239,15 @@ pub(super) fn name(command: &Command) -> Option<Option<&str>> {
         | Command::AcceptDataLoss { name, .. } => Some(Some(name.as_str())),
         Command::Promote(arguments) => Some(Some(arguments.name.as_str())),
         Command::Backup(_)
-        | Command::Import { .. }
+        | Command::Import(_)
         | Command::Completion
-        | Command::Complete { .. } => None,
+        | Command::Complete { .. }
+        | Command::Drill(_)
+        | Command::Fleet(_)
+        | Command::Memory(_)
+        | Command::Top(_)
+        | Command::Writes(_)
+        | Command::Undo(_) => None,
     }
 }
 
@@ -285,9 +283,15 @@ fn refusal(command: &Command, parent: &str, is_shard: bool) -> Option<String> {
         | Command::AcceptDataLoss { .. }
         | Command::Backup(_)
         | Command::Report { .. }
-        | Command::Import { .. }
+        | Command::Import(_)
         | Command::Completion
-        | Command::Complete { .. } => return None,
+        | Command::Complete { .. }
+        | Command::Drill(_)
+        | Command::Fleet(_)
+        | Command::Memory(_)
+        | Command::Top(_)
+        | Command::Writes(_)
+        | Command::Undo(_) => return None,
     };
     is_shard.then(|| {
         format!("this is a shard of shardedpipeline/{parent}, which would revert the change; run: kubectl pipeline {verb} {parent}")
@@ -348,22 +352,24 @@ pub(super) async fn run(cluster: &Cluster, command: &Command) -> anyhow::Result<
             .await
         }
         Command::Backup(_)
-        | Command::Import { .. }
+        | Command::Import(_)
         | Command::Completion
-        | Command::Complete { .. } => {
+        | Command::Complete { .. }
+        | Command::Drill(_)
+        | Command::Fleet(_)
+        | Command::Memory(_)
+        | Command::Top(_)
+        | Command::Writes(_)
+        | Command::Undo(_) => {
             return Ok(false);
         }
     }
     .map(|()| true)
 }
 
-/// Refuses a drill.
-pub(super) async fn check(cluster: &Cluster, command: &Added) -> anyhow::Result<()> {
-    if let Added::Drill(drill) = command
-        && let Some(parent) = Box::pin(Subject::find(cluster, Some(&drill.name)))
-            .await?
-            .parent()
-    {
+/// Refuses a drill of a sharded Pipeline or of a shard.
+pub(super) async fn refuse_drill(cluster: &Cluster, name: &str) -> anyhow::Result<()> {
+    if let Some(parent) = Box::pin(Subject::find(cluster, Some(name))).await?.parent() {
         bail!(
             "the drill's writer is not a cluster client. To test your own clients, run: kubectl pipeline switchover {parent}-s0"
         );
@@ -426,7 +432,7 @@ mod tests {
             parent: serde_json::from_value(json!({"metadata": {"name": "shop"}, "spec": {}}))
                 .unwrap(),
             shards: ["shop-s1", "shop-s10"]
-                .map(|name| Pipeline::new(name, crate::api::resource::PipelineSpec::default()))
+                .map(|name| Pipeline::new(name, crate::api::PipelineSpec::default()))
                 .into(),
         };
         assert_eq!(sharded.shard_of("pipeline-shop-s10-1").unwrap(), "shop-s10");

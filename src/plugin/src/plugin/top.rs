@@ -18,15 +18,15 @@ use self::{
     workloads::Workloads,
 };
 use super::{
+    arguments::data::TopArguments,
     chart::WIDTH,
     cluster::Cluster,
-    command_line::TopArguments,
     inspection::{self, Inspected, has_replicas, with_current_image},
     say,
     session::{self, Interrupted, PodRequest, Session, pod},
     terminal, written,
 };
-use crate::api::{Durability, resource::Pipeline};
+use crate::api::{Durability, Pipeline};
 
 mod report;
 mod throttling;

@@ -6,8 +6,8 @@ use jiff::{Timestamp, Zoned};
 use pipeline_mover_api::session::{Action, Counts, Event, Key, Request, Start, Undo, UndoPlan};
 
 use super::{
+    arguments::data::UndoArguments,
     cluster::Cluster,
-    command_line::UndoArguments,
     progress::note,
     repair::{Groups, listed, total},
     require_terminal, say,

@@ -6,9 +6,9 @@ use pipeline_mover_api::session::{Coverage, Event, Minute, Request, Search, Writ
 use serde::Serialize;
 
 use super::{
+    arguments::data::WritesArguments,
     backup_job::cron_job,
     cluster::Cluster,
-    command_line::WritesArguments,
     progress::note,
     say,
     session::{
@@ -20,7 +20,7 @@ use super::{
     time::{self, show},
     written,
 };
-use crate::api::resource::Pipeline;
+use crate::api::Pipeline;
 
 mod shards;
 

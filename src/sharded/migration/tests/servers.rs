@@ -8,9 +8,9 @@ use serde_json::json;
 use tokio::time::{Instant, sleep};
 
 use crate::{
-    api::{Slots, access::ClientAccess, image, resource::Pipeline},
+    api::{Pipeline, Slots, access::ClientAccess, image},
     controller::{
-        resolve::{Defaults, resolve_spec},
+        resolve::{Defaults, resolve},
         shard_access::ShardAccess,
     },
     kubernetes::decode::Decode as _,
@@ -52,7 +52,7 @@ impl Master {
             },
         });
         let pipeline = Pipeline::decode_value(&pipeline).unwrap();
-        let resolved = resolve_spec(&pipeline, &Defaults::default()).unwrap();
+        let resolved = resolve(&pipeline, &Defaults::default()).unwrap();
         let passwords = Passwords::complete(Known::default(), &[index; RANDOM_BYTES]);
         let users =
             render::user::secret(&resolved, &passwords, &ClientAccess::Open, &BTreeMap::new());

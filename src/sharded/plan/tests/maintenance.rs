@@ -4,8 +4,8 @@ use serde_json::json;
 
 use super::model::{World, spec};
 use crate::{
-    api::{image, label, resource::ConditionType},
-    controller::resolve::{Defaults, maintenance::patchable_image, resolve_spec},
+    api::{ConditionType, image, label},
+    controller::resolve::{Defaults, maintenance::patchable_image, resolve},
 };
 
 #[test]
@@ -24,7 +24,7 @@ fn shards_get_patch_releases_unless_the_template_pins_the_image() {
         world.seen.parent.spec.template.pipeline.image = named.map(str::to_owned);
         world.reconcile(usize::MAX);
         let shard = &world.seen.shards[&1];
-        let resolved = resolve_spec(shard, &Defaults::default()).unwrap();
+        let resolved = resolve(shard, &Defaults::default()).unwrap();
         assert_eq!(patchable_image(shard, &resolved), expected, "{template}");
     }
 }
@@ -74,8 +74,8 @@ fn no_shard_gets_its_turn_during_an_undo() {
 fn a_new_shard_starts_with_the_largest_grown_memory_limit() {
     let mut world = World::ready(2);
     for (shard, limit) in world.seen.shards.values_mut().zip(["2Gi", "288Mi"]) {
-        let status = json!({ "maintenance": { "memory": limit } });
-        shard.status.as_mut().unwrap().added = serde_json::from_value(status).unwrap();
+        let status = json!({ "memory": limit });
+        shard.status.as_mut().unwrap().maintenance = serde_json::from_value(status).unwrap();
     }
     world.seen.parent.spec.shards = 3;
     world.reconcile(usize::MAX);

@@ -8,8 +8,7 @@ use serde_json::{Value, json};
 
 use crate::{
     api::{
-        ShardSpec, Slots, label,
-        resource::{Pipeline, ShardedPipeline},
+        Pipeline, ShardSpec, ShardedPipeline, Slots, label,
         sharded::{MigrationStep, SLOT_OWNER, ShardedPipelineStatus},
     },
     kubernetes::decode::Decode as _,

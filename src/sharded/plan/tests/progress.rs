@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::model::World;
-use crate::api::resource::{ConditionType, Reason, Verdict, condition};
+use crate::api::{ConditionType, Reason, Verdict, condition};
 
 /// The type and reason of whichever of the two conditions the next status has.
 fn progress(world: &mut World) -> String {

@@ -8,7 +8,7 @@
 use std::collections::BTreeMap;
 
 use crate::{
-    api::{access::HeldUser, condition::Reason},
+    api::{Reason, access::HeldUser},
     controller::{
         client_access::user::UserDecision,
         memory::{Memory, Setting},

@@ -9,8 +9,8 @@ use k8s_openapi::api::core::v1::Secret;
 
 use crate::{
     api::{
+        Reason,
         access::{ClientAccess, Logins},
-        condition::Reason,
     },
     controller::{
         observe::{DataPod, Observation},

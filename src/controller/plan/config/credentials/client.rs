@@ -6,8 +6,8 @@
 
 use crate::{
     api::{
+        Reason,
         access::{ClientAccess, Logins},
-        condition::Reason,
     },
     controller::{
         observe::DataPod,

@@ -5,10 +5,7 @@ use std::collections::BTreeMap;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 
 use crate::{
-    api::{
-        names::Names,
-        resource::{Pipeline, Reason},
-    },
+    api::{Pipeline, Reason, names::Names},
     controller::{memory::Memory, plan::situation::Situation},
 };
 

@@ -65,7 +65,7 @@ fn joins_running_cluster(now: &Situation<'_>, created: Timestamp) -> bool {
 
 /// Whether the status, a server or a server's file has this hostname.
 fn is_announced(now: &Situation<'_>, host: &str) -> bool {
-    let record = now.seen.added.discovery.iter();
+    let record = now.seen.status.discovery.iter();
     let recorded = record.flat_map(|it| it.hosts.values());
     let running = now.servers().filter_map(|(_, it)| it.config.get(HOSTNAME));
     let files = data_object(now, Kind::ConfigMap).and_then(Object::downcast::<ConfigMap>);

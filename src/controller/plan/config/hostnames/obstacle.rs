@@ -6,8 +6,8 @@ use jiff::SignedDuration;
 use super::is_exposed_shard;
 use crate::{
     api::{
+        Reason,
         discovery::{Announce, DiscoveryStatus, request::Request},
-        resource::Reason,
     },
     certificate,
     controller::{

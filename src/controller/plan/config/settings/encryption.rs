@@ -21,10 +21,7 @@
 use duke_core::settings::Encryption;
 
 use crate::{
-    api::{
-        ClientAuth, REDIS_TLS_PORT,
-        condition::{ConditionStatus, ConditionType, Reason, Verdict},
-    },
+    api::{ClientAuth, ConditionStatus, ConditionType, REDIS_TLS_PORT, Reason, Verdict},
     certificate::Certificate,
     controller::{
         memory::Memory,

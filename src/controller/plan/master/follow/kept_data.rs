@@ -10,8 +10,8 @@ use pipeline_mover_api::backup::PVC_CREATED;
 
 use crate::{
     api::{
-        FollowStage, FollowStatus, directive::takes_last_snapshot, follow::RETAINED,
-        label::ROLE_MASTER, mover::Task, resource::ConditionType,
+        ConditionType, FollowStage, FollowStatus, directive::takes_last_snapshot, follow::RETAINED,
+        label::ROLE_MASTER, mover::Task,
     },
     controller::{
         observe::{DataPod, LineageEnd},

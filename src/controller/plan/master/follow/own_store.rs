@@ -10,11 +10,10 @@ use super::{
 };
 use crate::{
     api::{
-        BackupStoreStatus, FollowStage, FollowStatus,
+        BackupStoreStatus, FollowStage, FollowStatus, Reason,
         follow::{BackupLink, Origin, OwnStore, REPLACE},
         label::ACCEPT_DATA_LOSS,
         mover::Task,
-        resource::Reason,
     },
     controller::plan::{master::seeding::Seeding, situation::Situation, step::Action},
     redis_client::node::Role,
@@ -61,7 +60,7 @@ pub(super) fn settle(now: &Situation<'_>, progress: &mut FollowStatus) -> Option
     };
     let store = &link.store;
     let report = restore::report(now, store);
-    let failure = report.as_ref().and_then(|it| it.base.failure.as_ref());
+    let failure = report.as_ref().and_then(|it| it.failure.as_ref());
     let cause = failure.map(|it| it.cause);
     let is_empty = cause == Some(Cause::BackupNotFound);
     let has_data = now
@@ -101,8 +100,8 @@ pub(super) fn settle(now: &Situation<'_>, progress: &mut FollowStatus) -> Option
             return (!now.is_following()).then(waiting);
         }
         (OwnStore::Check, _) if cause == Some(Cause::BucketNotFound) => checked(None),
-        (OwnStore::Check, Some(report)) if report.base.serving => {
-            checked(own_latest(now, link, &report.extra))
+        (OwnStore::Check, Some(report)) if report.serving => {
+            checked(own_latest(now, link, &report.coverage))
         }
         (OwnStore::Check, _) => {
             let failure = failure.map(|it| (Reason::from(it.cause), it.to_string()));
@@ -123,11 +122,11 @@ fn checked(store: &str, latest: Option<Timestamp>) -> (FollowStatus, Finding) {
     // The API stores whole seconds.
     let latest = latest.and_then(|it| Timestamp::from_second(it.as_second()).ok());
     let progress = FollowStatus {
-        backup_store: Some(with_defaults!(BackupStoreStatus {
+        backup_store: Some(BackupStoreStatus {
             store: store.to_owned(),
             is_source: false,
             latest: latest.map(Time),
-        })),
+        }),
         ..FollowStatus::default()
     };
     let message = "reading the store of spec.bootstrap".to_owned();
@@ -148,7 +147,7 @@ pub(super) fn hold(
     };
     let report = restore::report(now, &store.location())?;
     let latest = if store.location() == link.store {
-        own_latest(now, link, &report.extra)?
+        own_latest(now, link, &report.coverage)?
     } else {
         progress.backup_store.as_ref()?.latest.as_ref()?.0
     };
@@ -159,15 +158,15 @@ pub(super) fn hold(
         link.store
     );
     // An RDB file has no time, and was there before the group's first backup.
-    (report.base.time < Some(latest)).then_some((Reason::ExistingData, message))
+    (report.time < Some(latest)).then_some((Reason::ExistingData, message))
 }
 
 fn as_source(link: &BackupLink) -> BackupStoreStatus {
-    with_defaults!(BackupStoreStatus {
+    BackupStoreStatus {
         store: link.store.clone(),
         is_source: true,
         latest: None,
-    })
+    }
 }
 
 /// The store's newest state, unless it is that of a Pipeline with another namespace or name.

@@ -1,17 +1,13 @@
 //! Judges a restore by the mover's status and the servers' own reports. Pure.
 
-use pipeline_mover_api::{
-    Extended,
-    restore::{Coverage, Status},
-};
+use pipeline_mover_api::restore::Status;
 
 use super::source::{Finding, Progress, Source, excess_data, replay_error, silent_mover};
 use crate::{
     api::{
-        FollowStage, FollowStatus, Slots, StoreSpec,
+        FollowStage, FollowStatus, Reason, Slots, StoreSpec,
         follow::{Origin, OwnStore},
         mover::Task,
-        resource::Reason,
     },
     controller::plan::{
         config::sizing::mebibytes, master::seeding::promotion::has_reached, remedy,
@@ -27,17 +23,12 @@ pub(super) fn read(now: &Situation<'_>, store: &StoreSpec, progress: &mut Follow
         .as_ref()
         .is_some_and(|it| it.backups.hold_promotion);
     progress.position.take_if(|_| is_held);
-    let Some(Extended {
-        base: status,
-        extra: coverage,
-        ..
-    }) = report(now, &store.location())
-    else {
+    let Some(status) = report(now, &store.location()) else {
         return Source::new(false, silent_mover(now, Task::Restore));
     };
     let what = describe(&status, store);
     progress.source = status.serving.then(|| what.clone());
-    progress.findings = coverage.omitted.into_iter().collect();
+    progress.findings = status.coverage.omitted.iter().cloned().collect();
     let failure = status.failure.as_ref();
     let failure = failure.map(|it| (Reason::from(it.cause), it.to_string()));
     let is_usable = status.serving && failure.is_none();
@@ -80,7 +71,7 @@ pub(crate) fn slot_map(now: &Situation<'_>) -> Vec<Slots> {
     let Some(Origin::Restore(store, _)) = now.wanted.follow.origin.as_deref() else {
         return Vec::new();
     };
-    let found = report(now, &store.location()).map(|it| it.extra.slot_map);
+    let found = report(now, &store.location()).map(|it| it.coverage.slot_map);
     let parsed = found.iter().flatten().map(|it| it.parse().ok());
     parsed.collect::<Option<_>>().unwrap_or_default()
 }
@@ -90,7 +81,7 @@ pub(crate) fn backup_bytes(now: &Situation<'_>) -> Option<u64> {
     let Some(Origin::Restore(store, _)) = now.wanted.follow.origin.as_deref() else {
         return None;
     };
-    let backup = report(now, &store.location())?.base.backup?;
+    let backup = report(now, &store.location())?.backup?;
     (now.stage() == Some(FollowStage::Following)).then_some(backup.bytes)
 }
 
@@ -100,11 +91,11 @@ pub(crate) fn target(now: &Situation<'_>) -> Option<Status> {
         return None;
     };
     let is_copied = now.wanted.follow.own_store != Some(OwnStore::Check);
-    Some(report(now, &store.location())?.base).filter(|it| it.serving && is_copied)
+    report(now, &store.location()).filter(|it| it.serving && is_copied)
 }
 
 /// The status of the restore pod, if that reads the store at `location` as the spec asks.
-pub(super) fn report(now: &Situation<'_>, location: &str) -> Option<Extended<Status, Coverage>> {
+pub(super) fn report(now: &Situation<'_>, location: &str) -> Option<Status> {
     let pod = now.seen.mover(Task::Restore)?;
     let is_current = is_rolled_out(now) && pod.store.as_deref().is_none_or(|it| it == location);
     pod.status().filter(|_| is_current)

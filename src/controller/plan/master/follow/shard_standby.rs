@@ -14,8 +14,8 @@ use super::{
 };
 use crate::{
     api::{
-        FollowStatus, Promote, ShardSpec, Slots, follow::AWAITS_FENCE, mover::Task,
-        resource::Reason, shard::SHARDS_MAX,
+        FollowStatus, Promote, Reason, ShardSpec, Slots, follow::AWAITS_FENCE, mover::Task,
+        shard::SHARDS_MAX,
     },
     controller::plan::situation::Situation,
 };

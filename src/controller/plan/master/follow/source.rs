@@ -3,7 +3,7 @@
 use pipeline_mover_api::Position;
 
 use crate::{
-    api::{mover::Task, resource::Reason},
+    api::{Reason, mover::Task},
     controller::plan::{
         config::sizing::mebibytes,
         remedy,

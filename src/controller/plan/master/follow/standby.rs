@@ -9,12 +9,11 @@ use pipeline_mover_api::{
 use super::source::{Finding, Progress, Source, excess_data, replay_error, silent_mover};
 use crate::{
     api::{
-        FollowStatus, Promote,
+        FollowStatus, Promote, Reason,
         directive::{self, value},
         follow::{AWAITS_FENCE, REPLACE},
         label,
         mover::Task,
-        resource::Reason,
     },
     controller::plan::{master::seeding::promotion::has_reached, situation::Situation},
     kubernetes::kind::{Kind, ObjectId},

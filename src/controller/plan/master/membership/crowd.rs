@@ -16,7 +16,7 @@ const ROOM: usize = 3;
 /// Whether the Dukes run on enough nodes to bear the loss of any one, or did under the present spec: another one may allow
 /// fewer nodes.
 #[must_use]
-pub fn has_room(now: &Situation<'_>) -> bool {
+pub(crate) fn has_room(now: &Situation<'_>) -> bool {
     let nodes = by_node(now.seen.dukes.iter().map(|duke| &duke.facts));
     let before = &now.seen.status;
     let is_same_spec = before.observed_generation == now.seen.spec_generation;
@@ -25,11 +25,11 @@ pub fn has_room(now: &Situation<'_>) -> bool {
 
 /// A majority of the Dukes on one node, while another one is free.
 #[derive(Debug)]
-pub struct Crowd<'a> {
+pub(crate) struct Crowd<'a> {
     /// Where they are.
-    pub node: &'a str,
+    pub(crate) node: &'a str,
     /// The names of their pods.
-    pub dukes: Vec<&'a str>,
+    pub(crate) dukes: Vec<&'a str>,
     /// A node without a Duke that is known to be of use: a data pod is ready on it.
     free: Option<&'a str>,
 }
@@ -37,7 +37,7 @@ pub struct Crowd<'a> {
 impl<'a> Crowd<'a> {
     /// The one there is, if any.
     #[must_use]
-    pub fn of(now: &Situation<'a>) -> Option<Self> {
+    pub(crate) fn of(now: &Situation<'a>) -> Option<Self> {
         let mut dukes = by_node(now.seen.dukes.iter().map(|duke| &duke.facts));
         let enough = majority(now.wanted.dukes);
         let ready = now.seen.data.iter().map(|pod| &pod.facts);
@@ -55,7 +55,7 @@ impl<'a> Crowd<'a> {
 
     /// Why there is thought to be a better place, as a clause.
     #[must_use]
-    pub fn room(&self) -> String {
+    pub(crate) fn room(&self) -> String {
         match self.free {
             Some(free) => format!("node {free} has no Duke"),
             None => "they were spread over more nodes before".to_owned(),

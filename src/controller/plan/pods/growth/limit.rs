@@ -9,10 +9,7 @@ use super::{
     size::{self, FULL_PERCENT, Size},
 };
 use crate::{
-    api::{
-        ResizePolicy,
-        resource::{ConditionType, Reason},
-    },
+    api::{ConditionType, Reason, ResizePolicy},
     controller::{
         memory::Memory,
         observe::DataPod,

@@ -60,7 +60,7 @@ impl Size {
         let spec_limit = spec.limit?;
         let live = now.seen.stateful_set(&now.wanted.names);
         let is_new = live.is_none();
-        let status = now.seen.added.maintenance.as_ref();
+        let status = now.seen.status.maintenance.as_ref();
         let claims = now.seen.claims.values();
         // Without a master, the PVCs may hold data that needs a limit which an edit has dropped.
         let is_unloaded = is_new || !now.master_answers();

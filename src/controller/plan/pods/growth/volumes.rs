@@ -4,7 +4,7 @@
 
 use super::{Growth, PAUSED, bounds, is_reported, refusal};
 use crate::{
-    api::{maintenance::growth::bytes, resource::Reason},
+    api::{Reason, maintenance::growth::bytes},
     controller::{
         memory::Memory,
         observe::{ClaimFacts, DataPod},

@@ -12,7 +12,7 @@ use kube::ResourceExt as _;
 use serde_json::json;
 
 use crate::{
-    api::{label, names::DATA_VOLUME, resource::Reason},
+    api::{Reason, label, names::DATA_VOLUME},
     controller::plan::{
         mode::Change,
         pods::disruption::those_who_stay_hold,

@@ -179,7 +179,7 @@ fn removing_the_bound_shrinks_memory_only_if_the_data_fits() {
     assert!(why.contains("does not fit"), "{why}");
     fill(&mut world, 20);
     assert_limit(&mut world, 128);
-    assert_eq!(world.added().maintenance, None);
+    assert_eq!(world.status().maintenance, None);
     let mut claims = world.cluster.claims.values();
     assert!(claims.all(|it| it.facts.volume.grown_memory.is_none()));
 }

@@ -9,11 +9,7 @@ use serde_json::{Value, json};
 
 use super::{Edits, heal, outcome, storage, world::World};
 use crate::{
-    api::{
-        Phase, image,
-        maintenance::UpdateStage,
-        resource::{ConditionType, Pipeline, PipelineSpec},
-    },
+    api::{ConditionType, Phase, Pipeline, PipelineSpec, image, maintenance::UpdateStage},
     controller::{report::event, tests::api::merge},
     kubernetes::cache::Cache,
 };
@@ -41,7 +37,7 @@ pub(super) fn edit(world: &mut World, patch: &Value) {
 }
 
 fn stage(world: &World) -> Option<UpdateStage> {
-    Some(world.added().maintenance.as_ref()?.update.as_ref()?.stage)
+    Some(world.status().maintenance.as_ref()?.update.as_ref()?.stage)
 }
 
 /// The condition, as `STATUS REASON: MESSAGE`.
@@ -154,7 +150,7 @@ fn a_broken_patch_release_stops_at_one_replica_and_can_be_taken_back() {
         assert_idle(world);
         assert_eq!(servers_with(world, BROKEN), 1);
 
-        let mut failed = world.with_added(Pipeline::new("first", PipelineSpec::default()));
+        let mut failed = world.with_decisions(Pipeline::new("first", PipelineSpec::default()));
         failed.metadata.namespace = Some("shop".to_owned());
         let other = &mut group(&json!({}));
         other.upgrade_operator(image::DUKE, Some(BROKEN));

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use self::driver::Model;
 use super::cluster::Growth;
 use crate::{
-    api::{Phase, condition::ConditionType},
+    api::{ConditionType, Phase},
     controller::{
         observe::Hindrance,
         plan::tests::scene::{Scene, blank, follower, lines, orphan, syncing},

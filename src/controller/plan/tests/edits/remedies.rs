@@ -8,7 +8,7 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use self::user::{Group, Step, User};
-use crate::api::resource::{Reason, reason::Section};
+use crate::api::{Reason, reason::Section};
 
 mod user;
 

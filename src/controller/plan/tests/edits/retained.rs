@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::{heal, storage, world::World};
-use crate::api::resource::{ConditionType, condition};
+use crate::api::{ConditionType, condition};
 
 fn spec((data, dukes): (u16, u16)) -> Value {
     json!({ "pipeline": { "replicas": data, "storage": storage(1 << 30) }, "duke": { "replicas": dukes } })

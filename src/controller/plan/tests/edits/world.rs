@@ -19,11 +19,8 @@ use super::{
 };
 use crate::{
     api::{
-        PipelineStatus, follow,
-        maintenance::growth,
-        quantity,
+        Pipeline, PipelineSpec, PipelineStatus, follow, maintenance::growth, quantity,
         resolved::Resolved,
-        resource::{AddedStatus, Pipeline, PipelineSpec, Status},
     },
     controller::{
         desired_state,
@@ -31,21 +28,22 @@ use crate::{
         memory::{Attempt, Memory, Setting},
         observe::ResizeFacts,
         plan::{
-            Halt, Kept, Plan, Render, RenderInput, RenderSlices, Requirements, config_file, halt,
-            maintenance::suspended,
+            Halt, Kept, Plan, Render, RenderInput, RenderSlices, Requirements,
+            config::config_file,
+            halt,
+            master::roles::Endpoints,
             mode::workloads,
-            roles::Endpoints,
             situation::Situation,
             step::{
                 Action,
                 maintenance::{Maintenance, Task},
             },
             tests::{
-                replan::plan,
+                replan::{copy_decisions, plan},
                 scene::{Scene, Traced, lines},
             },
         },
-        resolve::{Defaults, resolve_spec},
+        resolve::{Defaults, resolve},
         tests::api::merge,
     },
     kubernetes::{
@@ -160,16 +158,12 @@ impl World {
         self.desired.as_ref().ok()
     }
 
-    pub(super) fn added(&self) -> &AddedStatus {
-        &self.scene.seen.added
-    }
-
-    /// Gives a Pipeline the added status fields, which the fleet and the resolver read.
-    pub(super) fn with_added(&self, mut pipeline: Pipeline) -> Pipeline {
-        pipeline.status = Some(Status {
-            added: self.added().clone(),
-            ..Status::default()
-        });
+    /// Gives a Pipeline the recorded decisions, which the fleet and the resolver read.
+    pub(super) fn with_decisions(&self, mut pipeline: Pipeline) -> Pipeline {
+        copy_decisions(
+            self.status(),
+            pipeline.status.insert(PipelineStatus::default()),
+        );
         pipeline
     }
 
@@ -187,8 +181,8 @@ impl World {
             return;
         };
         pipeline.metadata.annotations = Some(self.annotations.clone());
-        let pipeline = self.with_added(pipeline);
-        let resolved = resolve_spec(&pipeline, &self.defaults).map_err(|it| it.to_string());
+        let pipeline = self.with_decisions(pipeline);
+        let resolved = resolve(&pipeline, &self.defaults).map_err(|it| it.to_string());
         if let Ok(resolved) = &resolved {
             let bytes = |size: Option<&String>| quantity::bytes(&Quantity(size?.clone()));
             let size = bytes(resolved.lifecycle.volume_size.as_ref());
@@ -261,8 +255,8 @@ impl World {
 
     fn resolve_again(&mut self) {
         if let Ok(desired) = &self.desired {
-            let pipeline = self.with_added(desired.pipeline.clone());
-            let resolved = resolve_spec(&pipeline, &self.defaults).unwrap();
+            let pipeline = self.with_decisions(desired.pipeline.clone());
+            let resolved = resolve(&pipeline, &self.defaults).unwrap();
             self.desired = Ok(Desired::of(pipeline, resolved));
         }
     }
@@ -285,16 +279,16 @@ impl World {
         let mut is_active = false;
         // The reconcile that uses a dry run follows it at once.
         for _ in 0..3 {
-            let (stored, plan) = (self.added().clone(), self.plan());
+            let (stored, plan) = (self.status().clone(), self.plan());
             let (all, records_seed) = (lines(&plan), plan.records_seed());
             let is_dry = |line: &String| line.starts_with("DryRun");
             is_active |= !all.iter().all(is_dry) || plan.status != *self.status();
             self.log(&plan, &all);
             if records_seed {
-                self.scene.seen.added = stored;
+                copy_decisions(&stored, &mut self.scene.seen.status);
             } else {
                 self.scene.seen.status = plan.status;
-                if *self.added() != stored {
+                if !self.status().has_decisions_of(&stored) {
                     is_active = true;
                     self.resolve_again();
                 }
@@ -340,7 +334,7 @@ impl World {
 
     fn plan(&mut self) -> Plan {
         self.cluster.observe(&mut self.scene.seen);
-        let stored = self.with_added(Pipeline::new("tea", PipelineSpec::default()));
+        let stored = self.with_decisions(Pipeline::new("tea", PipelineSpec::default()));
         let live = self.files().map(|it| it.live).unwrap_or_default();
         match &self.desired {
             Ok(desired) => {
@@ -375,7 +369,6 @@ impl World {
                     memory,
                 } = &mut self.scene;
                 *wanted = Scene::fresh(data.try_into().unwrap(), dukes.unsigned_abs()).wanted;
-                seen.added = suspended(wanted, seen);
                 halt(
                     wanted,
                     seen,

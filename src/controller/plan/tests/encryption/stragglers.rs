@@ -4,7 +4,7 @@ use duke_core::settings::Encryption;
 
 use super::{Scene, bundle, group, obey, offer, wanted, wish};
 use crate::{
-    api::{ClientAuth, condition::ConditionType},
+    api::{ClientAuth, ConditionType},
     controller::observe::Phase,
     render::tls::Bundle,
 };

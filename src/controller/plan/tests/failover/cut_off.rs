@@ -2,10 +2,13 @@
 
 use super::super::scene::{Scene, duke, follower, master, unheard};
 use crate::{
-    api::condition::ConditionType,
+    api::ConditionType,
     controller::{
         observe::Answer,
-        plan::{membership, roles, situation::Situation},
+        plan::{
+            master::{membership, roles},
+            situation::Situation,
+        },
     },
 };
 

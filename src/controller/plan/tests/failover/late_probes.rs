@@ -5,7 +5,7 @@ use serde_json::json;
 
 use super::{Scene, blank, changed};
 use crate::{
-    controller::plan::{roles, situation::Situation},
+    controller::plan::{master::roles, situation::Situation},
     kubernetes::{decode::Decode as _, kind::Object},
 };
 

@@ -6,7 +6,7 @@ use crate::{
         observe::Answer,
         plan::{
             Kept, RenderSlices,
-            roles::Endpoints,
+            master::roles::Endpoints,
             route::{self, FAILOVER_GRACE, Route, SWITCHOVER_GRACE},
             situation::Situation,
         },

@@ -3,16 +3,17 @@
 use super::*;
 use crate::{
     api::{ShardSpec, follow::AWAITS_FENCE, shard::Shard},
-    controller::plan::timers,
+    controller::plan::master::follow::timers,
     redis_client::cluster::{ClusterReport, View},
 };
 
 const SLOTS: &str = "0-9";
 
 fn spec(scene: &mut Scene) -> &mut ShardSpec {
-    let spec = with_defaults!(ShardSpec {
-        slots: SLOTS.parse().unwrap()
-    });
+    let spec = ShardSpec {
+        slots: SLOTS.parse().unwrap(),
+        ..ShardSpec::default()
+    };
     &mut scene.wanted.shard.get_or_insert(Shard { spec }).spec
 }
 

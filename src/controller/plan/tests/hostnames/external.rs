@@ -192,10 +192,10 @@ fn an_added_pod_waits_for_the_delay_until_the_spec_lowers_it() {
 fn a_delay_withdraws_no_announced_address() {
     let mut scene = exposed();
     scene.wanted.external_delay = Some(SignedDuration::from_hours(1));
-    let record = scene.seen.added.discovery.take();
+    let record = scene.seen.status.discovery.take();
     assert_eq!(scene.said(ConditionType::Exposed).0, "AsWanted");
     // Without the status, only the file has a silent server's address.
-    scene.seen.added.discovery = None;
+    scene.seen.status.discovery = None;
     scene.mute_data(1);
     assert_eq!(scene.said(ConditionType::Exposed).0, "AddressPending");
     let file = format!("{HOSTNAME} {}\n", address(1));
@@ -204,7 +204,7 @@ fn a_delay_withdraws_no_announced_address() {
     scene.seen.live.insert(files.id(), files);
     assert_eq!(scene.said(ConditionType::Exposed).0, "AsWanted");
 
-    scene.seen.added.discovery = record;
+    scene.seen.status.discovery = record;
 
     assign(&mut scene, 0, Some("192.0.2.9"));
     assert_eq!(set(&mut scene), [""; 0]);

@@ -8,7 +8,7 @@ use crate::{
     controller::{
         observe::{Answer, Kubelet, MainContainer, Phase},
         plan::{
-            seeding::{PATIENCE, nodes_to_ask},
+            master::seeding::{PATIENCE, nodes_to_ask},
             step::Action,
         },
     },

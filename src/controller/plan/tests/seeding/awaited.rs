@@ -7,7 +7,7 @@ use super::{
 };
 use crate::controller::{
     observe::{Answer, Phase},
-    plan::{membership::Membership, situation::Situation},
+    plan::{master::membership::Membership, situation::Situation},
 };
 
 /// The master is down, and only a replica that lags is in reach.

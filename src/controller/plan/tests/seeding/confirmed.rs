@@ -10,7 +10,7 @@ use super::{
 use crate::{
     api::Durability,
     controller::plan::{
-        seeding::{PATIENCE, nodes_to_ask},
+        master::seeding::{PATIENCE, nodes_to_ask},
         step::Cause,
     },
 };

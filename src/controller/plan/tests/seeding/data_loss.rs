@@ -5,13 +5,10 @@ use super::{
     appended, outcome, recorded_seed,
 };
 use crate::{
-    api::{
-        Phase,
-        condition::{ConditionStatus, ConditionType, Reason, Verdict, merge},
-    },
+    api::{ConditionStatus, ConditionType, Phase, Reason, Verdict, condition::merge},
     controller::{
         observe::{Answer, Phase as PodPhase},
-        plan::{Plan, seeding::PATIENCE},
+        plan::{Plan, master::seeding::PATIENCE},
     },
     redis_client::node::{LastSave, NodeReport},
 };

@@ -8,11 +8,8 @@ use super::{
     volumes::noted,
 };
 use crate::{
-    api::{
-        Durability,
-        condition::{self, ConditionType},
-    },
-    controller::plan::seeding::PATIENCE,
+    api::{ConditionType, Durability, condition},
+    controller::plan::master::seeding::PATIENCE,
     redis_client::node::NodeReport,
 };
 

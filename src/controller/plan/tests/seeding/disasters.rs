@@ -16,7 +16,9 @@ use super::{
     recorded_seed,
     volumes::{noted, snapshot},
 };
-use crate::{api::Durability, controller::plan::seeding::PATIENCE, redis_client::history::History};
+use crate::{
+    api::Durability, controller::plan::master::seeding::PATIENCE, redis_client::history::History,
+};
 
 const SEEDS: u64 = 2_500;
 /// The streams of the first master, pod 0, and of its successor, pod 1.

@@ -9,7 +9,7 @@ use super::{
 use crate::{
     controller::{
         observe::{Answer, ClaimFacts, Phase},
-        plan::seeding::PATIENCE,
+        plan::master::seeding::PATIENCE,
     },
     redis_client::node::{NodeReport, Role},
 };

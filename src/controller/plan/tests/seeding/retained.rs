@@ -8,10 +8,7 @@ use super::{
     volumes::{noted, snapshot},
 };
 use crate::{
-    api::{
-        Durability,
-        resource::{ConditionType, condition},
-    },
+    api::{ConditionType, Durability, condition},
     redis_client::node::{LastSave, NodeReport},
 };
 

@@ -9,7 +9,7 @@ use super::{
     volumes::noted,
 };
 use crate::{
-    api::resource::{ConditionType, Pipeline, condition},
+    api::{ConditionType, Pipeline, condition},
     controller::{
         observe::{Answer, runs::Runs},
         plan::OnePod,

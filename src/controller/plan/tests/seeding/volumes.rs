@@ -9,7 +9,7 @@ use super::{
 use crate::{
     controller::{
         observe::{Answer, Lineage, Phase},
-        plan::seeding::PATIENCE,
+        plan::master::seeding::PATIENCE,
     },
     redis_client::{Error, history::History, node::NodeReport},
 };

@@ -3,7 +3,7 @@
 use super::*;
 use crate::{
     api::discovery::{DiscoveryStatus, request::Request},
-    controller::plan::{pods::hibernation::Hibernation, roles, shard::is_starting},
+    controller::plan::{master::roles, pods::hibernation::Hibernation, shard::is_starting},
     redis_client::node::LastSave,
     render::announcement::ENDPOINT_TYPE,
 };
@@ -62,7 +62,7 @@ fn pods_are_labelled_once_every_server_announces_every_hostname() {
             has_own_certificate: false,
             has_pod_services: true,
         });
-        scene.seen.added.discovery = Some(DiscoveryStatus::default());
+        scene.seen.status.discovery = Some(DiscoveryStatus::default());
         for pod in &mut scene.seen.data {
             if let Answer::Given(report) = &mut pod.answer {
                 report

@@ -7,16 +7,14 @@ use serde_json::json;
 use super::{knows, settled, user, want};
 use crate::{
     api::{
-        Phase,
+        ConditionType, Phase, Pipeline,
         access::{ClientAccess, Logins},
-        condition::ConditionType,
         resolved::User,
-        resource::Pipeline,
     },
     controller::{
         observe::peer::Peer,
-        plan::{credentials::binding, situation::Situation, tests::scene::Scene},
-        resolve::{Defaults, resolve_spec},
+        plan::{config::credentials::binding, situation::Situation, tests::scene::Scene},
+        resolve::{Defaults, resolve},
     },
     kubernetes::{decode::Decode as _, kind::Object},
     render::binding::{Published, user::UserLogin},
@@ -39,7 +37,7 @@ fn rotating(updated: u16) -> Scene {
     let (old, new) = (user("old", RIGHTS), user("new", RIGHTS));
     let mut scene = settled(&old);
     let pipeline = Pipeline::decode_value(&json!({ "metadata": { "name": "tea" }, "spec": {} }));
-    let resolved = resolve_spec(&pipeline.unwrap(), &Defaults::default()).unwrap();
+    let resolved = resolve(&pipeline.unwrap(), &Defaults::default()).unwrap();
     let live = Object::from(login("old").secret(&resolved, "app", None, &Published::default()));
     scene.seen.live.insert(live.id(), live);
     want(&mut scene, "reader", Some(&new), Some(&new));

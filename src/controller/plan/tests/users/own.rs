@@ -6,14 +6,14 @@ use jiff::SignedDuration;
 
 use crate::{
     api::{
+        ConditionType, Reason,
         access::{ClientAccess, Logins},
-        condition::{ConditionType, Reason},
         label,
     },
     controller::{
         observe::{Answer, Phase, PodPasswords},
         plan::{
-            order::rotation::{self, Rotation},
+            config::rotation::{self, Rotation},
             situation::Situation,
             tests::scene::{Scene, follower, master, node},
         },

@@ -1,7 +1,7 @@
 //! Limits on clients, full disks, and reads without replicas.
 
 use super::*;
-use crate::{controller::plan::roles, redis_client::node::Unwritten};
+use crate::{controller::plan::master::roles, redis_client::node::Unwritten};
 
 const CLIENTS: &str = "maxmemory-clients";
 
@@ -180,7 +180,7 @@ fn reads_go_to_the_master_only_while_no_replica_serves_them() {
 fn resolved(data: &serde_json::Value) -> Request {
     let spec = Decode::decode_value(&json!({ "pipeline": data })).unwrap();
     Request::of(
-        &resolve_spec(&Pipeline::new("tea", spec), &Defaults::default())
+        &resolve(&Pipeline::new("tea", spec), &Defaults::default())
             .unwrap()
             .data,
     )

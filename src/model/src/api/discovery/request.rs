@@ -1,9 +1,6 @@
 //! The hostnames that a spec asks for.
 
-use crate::api::{
-    names::Names,
-    resource::{Pipeline, PipelineSpec},
-};
+use crate::api::{Pipeline, PipelineSpec, names::Names};
 
 /// The domains of a namespace's Services. The last one is announced.
 ///
@@ -28,6 +25,7 @@ pub struct Request {
 }
 
 impl Request {
+    /// What the spec asks for, if it has `discovery`.
     #[must_use]
     pub fn of(pipeline: &Pipeline) -> Option<Self> {
         let (meta, spec) = (&pipeline.metadata, &pipeline.spec);
@@ -50,6 +48,7 @@ impl Request {
         })
     }
 
+    /// The hostname of a Service.
     #[must_use]
     pub fn host(&self, service: &str) -> String {
         format!("{service}.{}", self.domain)

@@ -8,7 +8,6 @@ use crate::api::quantity;
 
 /// The sizes up to which each data pod may grow.
 #[derive(Clone, Debug, Default, Deserialize, Eq, JsonSchema, PartialEq, Serialize)]
-#[non_exhaustive]
 pub struct GrowTo {
     /// Largest memory limit, such as `8Gi`. Requires `pipeline.resources.limits.memory`.
     #[serde(skip_serializing_if = "Option::is_none")]

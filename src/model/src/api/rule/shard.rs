@@ -10,7 +10,7 @@ pub(crate) const ONLY_MASTER: &str =
     "cluster clients find every master and replica through one seed address; remove it";
 pub(crate) const TWO_PODS: &str = "each shard needs a replica; set it to 2 or more";
 pub(crate) const NEEDS_DUKES: &str = "each shard needs Dukes to elect its master; set it to 3";
-#[doc(hidden)]
+/// The message for a server that cannot be a shard.
 pub const OLD_SERVER: &str =
     "sharding needs atomic slot migration; use Valkey 9.0 or Redis 8.4, or later";
 pub(crate) const ONE_DATABASE: &str = "a cluster has only database 0; remove databases";

@@ -8,7 +8,6 @@ use crate::api::{FollowStage, Slots};
 /// The progress of `spec.template.standby`.
 #[derive(Clone, Debug, Default, Deserialize, Eq, JsonSchema, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct ShardedStandby {
     /// `Pending`, `Following`, `Promoting` or `Promoted`.
     #[schemars(with = "String")]

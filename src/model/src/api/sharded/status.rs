@@ -19,7 +19,6 @@ use crate::api::{
 #[derive(Clone, Debug, Default, Deserialize, KubeSchema, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 #[schemars(extend("x-kubernetes-map-type" = "atomic"))]
-#[non_exhaustive]
 pub struct ShardedPipelineStatus {
     /// The `metadata.generation` that this status describes.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -122,7 +121,6 @@ pub struct ShardedPipelineStatus {
 
 /// The owner of each hash slot.
 #[derive(Clone, Debug, Default, Deserialize, Eq, JsonSchema, PartialEq, Serialize)]
-#[non_exhaustive]
 pub struct SlotMap {
     /// Increases with each change of the map, and when a cut-over starts or is rolled back.
     #[serde(default)]
@@ -136,7 +134,6 @@ pub struct SlotMap {
 /// A change of the number of shards.
 #[derive(Clone, Debug, Deserialize, Eq, JsonSchema, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct Resharding {
     /// Number of shards at the start.
     pub from: i32,
@@ -164,7 +161,6 @@ pub struct Resharding {
 
 impl Resharding {
     /// One that has moved no slot yet.
-    #[doc(hidden)]
     #[must_use]
     pub fn new(from: i32, to: i32, started_at: Time) -> Self {
         Self {
@@ -182,7 +178,6 @@ impl Resharding {
 /// The migration of one range of slots.
 #[derive(Clone, Debug, Deserialize, Eq, JsonSchema, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct MigrationStep {
     /// Number of the shard that the slots leave.
     #[schemars(with = "i32")]
@@ -215,7 +210,6 @@ pub struct MigrationStep {
 
 impl MigrationStep {
     /// The first attempt at a stage.
-    #[doc(hidden)]
     #[must_use]
     pub fn new(source: u16, target: u16, slots: Slots, stage: StepStage, started_at: Time) -> Self {
         Self {
@@ -232,7 +226,6 @@ impl MigrationStep {
 
 /// How far a [`MigrationStep`] has progressed.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
-#[non_exhaustive]
 pub enum StepStage {
     /// The source owns the slots, and keeps them until every server of the target has their keys.
     Copying,

@@ -39,7 +39,6 @@ impl Default for BindingSpec {
 /// A binding Secret with the login of one ACL user.
 #[derive(Clone, Debug, Deserialize, Eq, JsonSchema, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct UserBinding {
     /// A name in `auth.users`.
     #[schemars(length(max = 64))]

@@ -128,7 +128,7 @@ pub struct ExternalSpec {
 }
 
 impl ExternalSpec {
-    #[doc(hidden)]
+    /// Whether this part of the group gets an external Service.
     #[must_use]
     pub fn exposes(&self, what: Expose) -> bool {
         self.expose.contains(&what) || (self.expose.is_empty() && what == Expose::Master)

@@ -7,7 +7,6 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::is_default;
-pub use crate::api::released::ServicesSpec;
 use crate::api::rule;
 
 /// Settings of one Service.

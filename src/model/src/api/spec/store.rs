@@ -46,7 +46,6 @@ pub struct StoreSpec {
 
 impl StoreSpec {
     /// The location in one line, for people and for telling stores apart.
-    #[doc(hidden)]
     #[must_use]
     pub fn location(&self) -> String {
         let text = |field: &Option<String>| {

@@ -92,7 +92,7 @@ pub struct ArchivedFlush {
 }
 
 impl StoredBackup {
-    #[doc(hidden)]
+    /// The entry of one backup.
     #[must_use]
     pub fn new(id: &str, time: Timestamp, bytes: u64) -> Self {
         Self {
@@ -105,7 +105,6 @@ impl StoredBackup {
 
 impl BackupStatus {
     /// Records the holds, which are ordered oldest first.
-    #[doc(hidden)]
     pub fn set_held(&mut self, holds: &[Hold]) {
         let held = |hold: &Hold| HeldBackup {
             id: hold.id.clone(),
@@ -122,7 +121,6 @@ impl BackupStatus {
 
     /// Records the archive's lists, which are ordered oldest first. The end of a growing range is
     /// omitted, so that the status does not change every second.
-    #[doc(hidden)]
     pub fn set_archive(&mut self, ranges: &[Range], flushes: &[Flush], is_growing: bool) {
         // Rounded inwards: both ends must be valid restore targets.
         let range = |(index, range): (usize, &Range)| RecoverableRange {

@@ -25,7 +25,6 @@ pub struct LastFailover {
 
 impl PipelineStatus {
     /// The status as it is written, with the deprecated fields derived from their successors.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_deprecated_fields(&self) -> Self {
         // The first master of a group replaces no other.
@@ -46,7 +45,6 @@ impl PipelineStatus {
     }
 
     /// Fills the successors of the deprecated fields in a status that was stored without them.
-    #[doc(hidden)]
     #[must_use]
     pub fn migrated(mut self) -> Self {
         if self.seed_generation.is_some() || self.generation.is_none() {

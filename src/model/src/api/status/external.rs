@@ -33,7 +33,6 @@ pub struct ExternalEndpoint {
 
 impl ExternalEndpoint {
     /// `host:port`, with an IPv6 address in brackets.
-    #[doc(hidden)]
     #[must_use]
     pub fn authority(&self, port: u16) -> String {
         let host = &self.host;

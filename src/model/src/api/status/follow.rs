@@ -49,7 +49,6 @@ pub struct FollowStatus {
 /// A restore either uses the store of `spec.backup`, or has checked it for data that is newer than `spec.bootstrap`.
 #[derive(Clone, Debug, Default, Deserialize, Eq, JsonSchema, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct BackupStoreStatus {
     /// The store's location.
     #[serde(default)]

@@ -1,5 +1,7 @@
 //! The state of a backup Job.
 
+#![expect(missing_docs, reason = "the remaining names explain themselves")]
+
 use jiff::Timestamp;
 use k8s_openapi::api::batch::v1::Job;
 use kube::ResourceExt as _;

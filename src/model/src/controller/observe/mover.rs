@@ -1,5 +1,7 @@
 //! The state of a mover pod.
 
+#![expect(missing_docs, reason = "the remaining names explain themselves")]
+
 use k8s_openapi::api::core::v1::Pod;
 use kube::ResourceExt as _;
 use serde::de::DeserializeOwned;

@@ -103,13 +103,10 @@ pub struct PodFacts {
     /// When its main container ended, if its latest end was an OOM kill.
     pub oom_killed_at: Option<Timestamp>,
     /// When it was created.
-    #[doc(hidden)]
     pub created: Option<Timestamp>,
     /// Its in-place resize, if it is marked for one.
-    #[doc(hidden)]
     pub resize: Option<resize::ResizeFacts>,
     /// The latest restart of its main container, unless that is bound to fail again.
-    #[doc(hidden)]
     pub restart: Option<restart::Restart>,
 }
 

@@ -12,7 +12,6 @@ use crate::{
 
 /// A pod that the operator has marked for an in-place resize.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
-#[doc(hidden)]
 pub struct ResizeFacts {
     /// The value of the mark. After a failure, a hyphen and the hashes of the failed template follow.
     pub mark: String,

@@ -10,7 +10,6 @@ const STARTUP: SignedDuration = SignedDuration::from_mins(1);
 
 /// The latest restart of a container.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-#[doc(hidden)]
 pub enum Restart {
     /// The container is in back-off, until this time if the kubelet reports its delay.
     Due(Option<Timestamp>),

@@ -4,8 +4,8 @@ use serde_json::Value;
 
 use super::Problems;
 use crate::api::{
+    DataSpec,
     directive::{self, Directive},
-    resource::DataSpec,
 };
 
 /// Where the entry points of the `redis` and `valkey-bundle` images look for modules.

@@ -3,7 +3,7 @@
 use k8s_openapi::api::apps::v1::StatefulSet;
 use kube::ResourceExt as _;
 
-use crate::api::{image, label, resource::Pipeline};
+use crate::api::{Pipeline, image, label};
 
 /// What the operator adds to a spec from its own environment.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -35,7 +35,6 @@ impl Default for Defaults {
 impl Defaults {
     /// The defaults of one group. An existing group keeps its server image and its fixed IDs,
     /// because its data files depend on both.
-    #[doc(hidden)]
     #[must_use]
     pub fn for_group(&self, pipeline: &Pipeline, live: Option<&StatefulSet>) -> Self {
         let running = pipeline.status.as_ref().and_then(|it| it.image.as_deref());

@@ -1,7 +1,7 @@
 //! Validates `spec.discovery`.
 
 use super::Problems;
-use crate::api::{resolved::Resolved, resource::Pipeline};
+use crate::api::{Pipeline, resolved::Resolved};
 
 pub(super) fn check(pipeline: &Pipeline, resolved: &Resolved, problems: &mut Problems) {
     if !pipeline.spec.asks_for_hostnames() {

@@ -4,10 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Defaults, Problems, exporter, pod_template::Section, requests};
 use crate::api::{
-    DUKE_METRICS_PORT, MASTER_NAME,
+    DUKE_METRICS_PORT, DukeSpec, MASTER_NAME,
     directive::{self, DUKE_SETTINGS},
     resolved::{Container, Duke, Placement},
-    resource::DukeSpec,
     rule::DUKE_REPLICAS_MAX,
 };
 

@@ -6,9 +6,8 @@ use ipnet::IpNet;
 
 use super::{Problems, metadata};
 use crate::api::{
-    Expose, ExternalSpec, ExternalType, Plaintext,
+    Expose, ExternalSpec, ExternalType, Pipeline, Plaintext,
     external::{DUKE_EXTERNAL_PORT, External, is_host},
-    resource::Pipeline,
     rule::{
         DATA_REPLICAS_MAX,
         shard::{NO_NODE_PORT, ONLY_MASTER},

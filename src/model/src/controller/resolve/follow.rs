@@ -7,11 +7,10 @@ use pipeline_mover_api::{link::FENCE_REPLICAS, restore::Target};
 
 use super::{Problems, mover};
 use crate::api::{
-    BootstrapSpec, FollowStage, SourceSpec, StoreSpec, directive,
+    BootstrapSpec, FollowStage, Pipeline, SourceSpec, StoreSpec, directive,
     follow::{BackupLink, Origin, OwnStore, REPLACE, RETAINED, Request},
     label,
     resolved::{Data, Resolved},
-    resource::Pipeline,
     spec::follow::{NOT_PROMOTED, ONE_SOURCE, ONE_TARGET, RESTORE_UNFINISHED},
 };
 
@@ -273,7 +272,7 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
-    use crate::controller::resolve::{Defaults, resolve_spec};
+    use crate::controller::resolve::{Defaults, resolve};
 
     fn resolved(spec: &Value, status: &Value) -> Result<Resolved, String> {
         let mut pipeline = Pipeline::new(
@@ -281,7 +280,7 @@ mod tests {
             serde_json::from_value(spec.clone()).map_err(|it| it.to_string())?,
         );
         pipeline.status = serde_json::from_value(status.clone()).map_err(|it| it.to_string())?;
-        resolve_spec(&pipeline, &Defaults::default()).map_err(|it| it.to_string())
+        resolve(&pipeline, &Defaults::default()).map_err(|it| it.to_string())
     }
 
     fn bootstrap(mut target: Value) -> Value {

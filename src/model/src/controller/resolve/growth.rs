@@ -55,8 +55,8 @@ mod tests {
     use serde_json::{Value, json};
 
     use crate::{
-        api::resource::Pipeline,
-        controller::resolve::{Defaults, resolve_spec},
+        api::Pipeline,
+        controller::resolve::{Defaults, resolve},
         kubernetes::decode::Decode as _,
     };
 
@@ -66,7 +66,7 @@ mod tests {
             "spec": { "pipeline": data, "maintenance": { "growTo": { field: bound } } },
         });
         let pipeline = Pipeline::decode_value(&object).unwrap();
-        let resolved = resolve_spec(&pipeline, &Defaults::default());
+        let resolved = resolve(&pipeline, &Defaults::default());
         resolved.err().map(|it| it.to_string())
     }
 

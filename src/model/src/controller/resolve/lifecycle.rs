@@ -6,9 +6,8 @@ use kube::ResourceExt as _;
 use super::{Problems, template_hashes};
 use crate::{
     api::{
-        Lifecycle, label,
+        Lifecycle, PipelineSpec, label,
         resolved::{Resolved, Storage},
-        resource::PipelineSpec,
         rule,
     },
     kubernetes::decode::Decode,

@@ -4,10 +4,9 @@ use kube::ResourceExt as _;
 
 use super::Problems;
 use crate::api::{
-    label,
+    Pipeline, label,
     maintenance::{patch, window::Window},
     resolved::Resolved,
-    resource::Pipeline,
 };
 
 pub(super) fn resolve(pipeline: &Pipeline, resolved: &mut Resolved, problems: &mut Problems) {
@@ -19,7 +18,7 @@ pub(super) fn resolve(pipeline: &Pipeline, resolved: &mut Resolved, problems: &m
     }
     let stored = pipeline.status.as_ref();
     let status = stored
-        .and_then(|it| it.added.maintenance.clone())
+        .and_then(|it| it.maintenance.clone())
         .unwrap_or_default();
     let on_trial = status.active_update().and_then(|it| it.image.as_ref());
     let base = patchable_image(pipeline, resolved);
@@ -61,7 +60,7 @@ mod tests {
     }
 
     fn resolved(spec: &Value, maintenance: &Value) -> Result<Resolved, Unresolvable> {
-        super::super::resolve_spec(&pipeline(spec, maintenance), &Defaults::default())
+        super::super::resolve(&pipeline(spec, maintenance), &Defaults::default())
     }
 
     #[test]

@@ -24,14 +24,14 @@ mod tests {
     use serde_json::{Value, json};
 
     use crate::{
-        api::resource::Pipeline,
-        controller::resolve::{Defaults, resolve_spec},
+        api::Pipeline,
+        controller::resolve::{Defaults, resolve},
     };
 
     fn error(mut spec: Value) -> Option<String> {
         spec["duke"] = json!({ "replicas": 0 });
         let pipeline = Pipeline::new("tea", serde_json::from_value(spec).unwrap());
-        let resolved = resolve_spec(&pipeline, &Defaults::default());
+        let resolved = resolve(&pipeline, &Defaults::default());
         resolved.err().map(|it| it.to_string())
     }
 

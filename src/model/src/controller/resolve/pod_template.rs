@@ -10,11 +10,10 @@ use serde_json::{Value, json};
 
 use super::{Defaults, Problems, metadata};
 use crate::api::{
-    AGENT_PORT, DUKE_METRICS_PORT, DUKE_PORT, DUKE_READY_PORT, ExporterSpec, METRICS_PORT,
-    PodTemplate, REDIS_PORT, REDIS_TLS_PORT,
+    AGENT_PORT, DUKE_METRICS_PORT, DUKE_PORT, DUKE_READY_PORT, DataSpec, DukeSpec, ExporterSpec,
+    METRICS_PORT, PodTemplate, REDIS_PORT, REDIS_TLS_PORT,
     names::DATA_VOLUME,
     resolved::{Placement, PodOverrides},
-    resource::{DataSpec, DukeSpec},
     rule,
 };
 use crate::kubernetes::decode::Decode;

@@ -1,9 +1,9 @@
 //! Validates `spec.services`.
 
 use super::{Problems, metadata};
-use crate::api::{self, AdditionalService, resource::ServicesSpec, rule};
+use crate::api::{AdditionalService, ServicesSpec, rule};
 
-pub(super) fn resolve(spec: &ServicesSpec, problems: &mut Problems) -> api::ServicesSpec {
+pub(super) fn resolve(spec: &ServicesSpec, problems: &mut Problems) -> ServicesSpec {
     let ServicesSpec {
         master,
         replicas,
@@ -27,5 +27,5 @@ pub(super) fn resolve(spec: &ServicesSpec, problems: &mut Problems) -> api::Serv
             );
         }
     }
-    spec.clone().into()
+    spec.clone()
 }

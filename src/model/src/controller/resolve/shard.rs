@@ -2,9 +2,8 @@
 
 use super::{Problems, SERVER_CONFIG};
 use crate::api::{
-    Durability, image,
+    Durability, Pipeline, image,
     resolved::Resolved,
-    resource::Pipeline,
     rights,
     rule::shard::{NO_GATE, OLD_SERVER, ONE_DATABASE, TWO_PODS},
     shard::{self, SHARDS_MAX, Shard},

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::{Problem, Problems, Resolved};
-use crate::api::{quantity, resource::PipelineSpec};
+use crate::api::{PipelineSpec, quantity};
 
 /// How the paths of sizes end.
 const SIZES: [&str; 7] = [

@@ -16,10 +16,10 @@ use serde_json::Map;
 use super::config;
 use crate::{
     api::{
-        Discovery, DisruptionBudgetSpec, Durability, Expose, Metadata, StorageSpec,
+        DataSpec, Discovery, DisruptionBudgetSpec, DukeSpec, Durability, Expose, Metadata,
+        PipelineSpec, StorageSpec,
         directive::{self, Directive},
         resolved::TemplateHashes,
-        resource::{DataSpec, DukeSpec, PipelineSpec},
     },
     render::hash,
 };

@@ -14,11 +14,11 @@ fn pipeline(spec: Value) -> Pipeline {
 }
 
 fn good(spec: Value) -> Resolved {
-    resolve_spec(&pipeline(spec), &Defaults::default()).unwrap()
+    resolve(&pipeline(spec), &Defaults::default()).unwrap()
 }
 
 fn problems(spec: Value) -> Vec<String> {
-    let error = resolve_spec(&pipeline(spec), &Defaults::default()).unwrap_err();
+    let error = resolve(&pipeline(spec), &Defaults::default()).unwrap_err();
     error.problems.iter().map(Problem::to_string).collect()
 }
 
@@ -131,7 +131,7 @@ fn the_program_and_the_duke_image_follow_image_and_environment() {
         duke_image: "mirror/duke:1".to_owned(),
         ..Defaults::default()
     };
-    let resolved = resolve_spec(&pipeline(spec), &defaults).unwrap();
+    let resolved = resolve(&pipeline(spec), &defaults).unwrap();
     assert_eq!(
         resolved.data.container.command,
         ["valkey-server", SERVER_CONFIG]
@@ -257,7 +257,7 @@ fn a_name_that_leads_elsewhere_is_refused() {
     for name in ["shop-master", "shop.eu", "", &"s".repeat(41)] {
         let mut pipeline = pipeline(json!({}));
         pipeline.metadata.name = Some(name.to_owned());
-        let error = resolve_spec(&pipeline, &Defaults::default()).unwrap_err();
+        let error = resolve(&pipeline, &Defaults::default()).unwrap_err();
         assert!(
             error.to_string().starts_with("metadata.name: "),
             "{name}: {error}"

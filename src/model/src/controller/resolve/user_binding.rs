@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::{Problems, metadata::is_domain};
-use crate::api::{UserBinding, resolved::Resolved, resource::PipelineSpec};
+use crate::api::{PipelineSpec, UserBinding, resolved::Resolved};
 
 pub(super) fn check(spec: &PipelineSpec, resolved: &Resolved, problems: &mut Problems) {
     let mut names = BTreeSet::new();
@@ -73,8 +73,8 @@ mod tests {
     use serde_json::{Value, json};
 
     use crate::{
-        api::resource::Pipeline,
-        controller::resolve::{Defaults, resolve_spec},
+        api::Pipeline,
+        controller::resolve::{Defaults, resolve},
         kubernetes::decode::Decode as _,
     };
 
@@ -86,7 +86,7 @@ mod tests {
         let spec = json!({ "auth": auth, "tls": { "secretName": "cert" }, "bindings": bindings });
         let object = json!({ "metadata": { "name": "tea" }, "spec": spec });
         let pipeline = Pipeline::decode_value(&object).unwrap();
-        let error = resolve_spec(&pipeline, &Defaults::default()).err();
+        let error = resolve(&pipeline, &Defaults::default()).err();
         error.map(|it| it.to_string()).unwrap_or_default()
     }
 

@@ -4,11 +4,7 @@ use kube::api::ObjectMeta;
 use serde_json::Value;
 
 use super::{Problems, config, size};
-use crate::api::{
-    FollowStage, Promote,
-    follow::SPENT_STANDBY,
-    resource::{Pipeline, PipelineSpec},
-};
+use crate::api::{FollowStage, Pipeline, PipelineSpec, Promote, follow::SPENT_STANDBY};
 
 /// Where `kubectl apply` records the manifest, including the keys without a value that never reach the spec.
 const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";

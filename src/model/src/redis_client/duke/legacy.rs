@@ -18,14 +18,12 @@ pub(super) fn awaits_request(reason: &str) -> bool {
 
 impl DukeReport {
     /// Whether the Duke is of the first release.
-    #[doc(hidden)]
     #[must_use]
     pub fn is_legacy(&self) -> bool {
         self.version.names.starts_with(UNVERSIONED)
     }
 
     /// Presents the member list of such a Duke as version 1. It applies a list immediately.
-    #[doc(hidden)]
     #[must_use]
     pub fn into_legacy(self) -> Self {
         let ids: Vec<&str> = self.members.iter().map(|it| it.id.as_str()).collect();

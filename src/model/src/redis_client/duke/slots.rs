@@ -12,7 +12,6 @@ const AWAITS_BOOTSTRAP: &str = "awaits-bootstrap";
 
 impl DukeReport {
     /// The version of the slot map that the Duke holds; 0 if it has none.
-    #[doc(hidden)]
     #[must_use]
     pub fn slots_version(&self) -> i64 {
         let version = self.settings.get(VERSION);
@@ -20,7 +19,6 @@ impl DukeReport {
     }
 
     /// Whether the server that the Duke would promote is no cluster member, so that only the operator can.
-    #[doc(hidden)]
     #[must_use]
     pub fn awaits_bootstrap(&self) -> bool {
         let server = self.settings.get(AWAITS_BOOTSTRAP);
@@ -29,6 +27,9 @@ impl DukeReport {
 }
 
 /// Gives a Duke the shard's slots and its open step.
+///
+/// # Errors
+/// When the Duke is unreachable or refuses.
 pub async fn assign(connection: &Connection, shard: &ShardSpec) -> Result<(), Error> {
     let step = shard.step.as_ref().map(|step| &step.slots);
     let mut command = cmd("DUKE");

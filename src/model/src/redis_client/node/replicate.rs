@@ -7,7 +7,9 @@ use redis::cmd;
 use super::{Connection, Credentials, Error, Role, read_report};
 
 /// Sends `REPLICAOF` to the process `run_id`. A master is left alone unless the plan `demotes` it.
-#[doc(hidden)]
+///
+/// # Errors
+/// When the server is unreachable, refuses, or is not in the expected state.
 pub async fn replicate(
     address: SocketAddr,
     credentials: &Credentials,

@@ -57,6 +57,9 @@ pub(super) fn has_only_loaded_aof(info: &Info) -> bool {
 }
 
 /// Promotes the expected replica, and makes it forget `predecessors` in the same transaction.
+///
+/// # Errors
+/// When the server is unreachable, refuses, or is not in the expected state.
 pub async fn take_over(
     connection: &Connection,
     expected: &Expected,
@@ -90,6 +93,9 @@ pub async fn take_over(
 ///
 /// A promoted Valkey claims every unassigned slot in which it has keys. If it met the slot's real owner with that
 /// claim, the owner would delete its keys.
+///
+/// # Errors
+/// When the server is unreachable, refuses, or is not in the expected state.
 pub async fn settle_slots(connection: &Connection, slots: &Slots) -> Result<(), Error> {
     let report = read_report(connection).await?;
     let is_alone = report.cluster.as_ref().is_some_and(|it| it.view.is_alone());
@@ -115,6 +121,9 @@ pub async fn settle_slots(connection: &Connection, slots: &Slots) -> Result<(), 
 }
 
 /// Makes a server forget nodes. It may have forgotten them already.
+///
+/// # Errors
+/// When the server is unreachable, refuses, or is not in the expected state.
 pub async fn forget(connection: &Connection, ids: &[String]) -> Result<(), Error> {
     for id in ids {
         match connection.ask::<()>(command("FORGET").arg(id)).await {
@@ -126,6 +135,9 @@ pub async fn forget(connection: &Connection, ids: &[String]) -> Result<(), Error
 }
 
 /// Introduces the server with this node ID to others.
+///
+/// # Errors
+/// When the server is unreachable, refuses, or is not in the expected state.
 pub async fn meet(
     connection: &Connection,
     id: &str,

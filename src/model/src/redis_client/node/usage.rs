@@ -15,7 +15,6 @@ const SIGNS_OF_USE: [&str; 7] = [
 
 /// A server's use of resources. Sizes are in bytes.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
-#[doc(hidden)]
 pub struct Usage {
     /// The memory that counts against `maxmemory`.
     pub counted: u64,

@@ -21,9 +21,10 @@ use crate::{
 
 /// The login in a user's binding Secret.
 #[derive(Clone, Eq, PartialEq)]
-#[non_exhaustive]
 pub struct UserLogin {
+    /// The ACL user's name.
     pub user: String,
+    /// Its password.
     pub password: Vec<u8>,
     /// Where the password comes from, as `SECRET/KEY`.
     source: String,
@@ -129,8 +130,8 @@ mod tests {
 
     use super::*;
     use crate::{
-        api::resource::Pipeline,
-        controller::resolve::{Defaults, resolve_spec},
+        api::Pipeline,
+        controller::resolve::{Defaults, resolve},
         kubernetes::decode::Decode as _,
     };
 
@@ -139,7 +140,7 @@ mod tests {
         spec["binding"] = json!({ "template": { "URL": "$(uri)/0" } });
         let object = json!({ "metadata": { "name": "shop-s0", "namespace": "tea" }, "spec": spec });
         let pipeline = Pipeline::decode_value(&object).unwrap();
-        let mut resolved = resolve_spec(&pipeline, &Defaults::default()).unwrap();
+        let mut resolved = resolve(&pipeline, &Defaults::default()).unwrap();
         if let Some(external) = &mut resolved.external {
             let endpoints = json!([
                 { "service": "a", "target": "Pod", "host": "192.0.2.1", "port": 6379 },

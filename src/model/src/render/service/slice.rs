@@ -177,7 +177,6 @@ fn endpoint_slice(
 }
 
 /// An endpoint that the operator writes into a slice of Kubernetes' controller, which then replaces it with its own.
-#[doc(hidden)]
 #[must_use]
 pub fn provisional(
     namespace: &str,
@@ -193,7 +192,6 @@ pub fn provisional(
 }
 
 /// Whether [`provisional`] created an endpoint.
-#[doc(hidden)]
 #[must_use]
 pub fn is_provisional(endpoint: &SliceEndpoint) -> bool {
     let target = endpoint.target_ref.as_ref();

@@ -3,7 +3,7 @@
 use kube::ResourceExt as _;
 
 use super::*;
-use crate::api::{image, resource::PipelineSpec};
+use crate::api::{PipelineSpec, image};
 
 fn yaml(text: &str) -> Value {
     serde_saphyr::from_str(text).unwrap()

@@ -14,7 +14,7 @@ use crate::{
 #[test]
 fn the_selected_master_is_behind_its_own_port_only() {
     for (name, pipeline, _) in examples() {
-        let resolved = resolve_spec(&pipeline, &Defaults::default()).unwrap();
+        let resolved = resolve(&pipeline, &Defaults::default()).unwrap();
         let objects = rendered(&resolved);
         let [data, _] = pods(&objects);
         let ports = data.containers.iter().flat_map(|one| one.ports.iter());

@@ -5,7 +5,7 @@ use super::*;
 #[test]
 fn every_pod_is_restricted_with_a_read_only_root() {
     for (name, pipeline, _) in examples() {
-        let resolved = resolve_spec(&pipeline, &Defaults::default()).unwrap();
+        let resolved = resolve(&pipeline, &Defaults::default()).unwrap();
         let objects = rendered(&resolved);
         for pod in pods(&objects) {
             let context = pod.security_context.as_ref().unwrap();
@@ -36,7 +36,7 @@ fn every_pod_is_restricted_with_a_read_only_root() {
 #[test]
 fn every_mount_has_its_volume() {
     for (name, pipeline, _) in examples() {
-        let resolved = resolve_spec(&pipeline, &Defaults::default()).unwrap();
+        let resolved = resolve(&pipeline, &Defaults::default()).unwrap();
         let objects = rendered(&resolved);
         let claims = objects
             .stateful_set

@@ -4,8 +4,8 @@ use serde_json::{Value, json};
 
 use super::{rendered, values};
 use crate::{
-    api::{image, resolved::Resolved, resource::Pipeline},
-    controller::resolve::{Defaults, resolve_spec},
+    api::{Pipeline, image, resolved::Resolved},
+    controller::resolve::{Defaults, resolve},
     render::server_config,
 };
 
@@ -18,7 +18,7 @@ fn shard(name: &str, mut spec: Value) -> Result<Resolved, String> {
     let mut pipeline = Pipeline::new(name, spec);
     pipeline.metadata.namespace = Some("market".to_owned());
     pipeline.metadata.uid = Some("0b5e55ed".to_owned());
-    resolve_spec(&pipeline, &Defaults::default()).map_err(|error| error.to_string())
+    resolve(&pipeline, &Defaults::default()).map_err(|error| error.to_string())
 }
 
 #[test]

@@ -2,9 +2,9 @@
 
 use std::fs;
 
-use pipeline_mover_api::restore::{self, Coverage, Target};
+use pipeline_mover_api::restore::{self, Target};
 use pipeline_mover_api::shard::{self, Shard};
-use pipeline_mover_api::{Extended, Failure, Group, Owner, Store, archive, backup};
+use pipeline_mover_api::{Failure, Group, Owner, Store, archive, backup};
 use tempfile::TempDir;
 
 use crate::bed::mover::{Archiver, Job, LOOPBACK, REPORT, Running};
@@ -19,7 +19,7 @@ const SLOT_OF_B: u16 = 3300;
 const DIRECTIVES: &str =
     "cluster-enabled yes; cluster-replica-no-failover yes; cluster-require-full-coverage no";
 
-pub(super) type Restorer = Running<Extended<restore::Status, Coverage>>;
+pub(super) type Restorer = Running<restore::Status>;
 
 fn id(number: usize) -> String {
     format!("{number:040}")
@@ -151,6 +151,7 @@ impl Cluster {
             master: Some(service::at(self.masters[usize::from(index)].port)),
             keep_days: 7,
             report_file: Some(REPORT.into()),
+            options: backup::Options::default(),
         }
     }
 
@@ -160,10 +161,10 @@ impl Cluster {
 
     /// Takes a backup after which all others have expired, and returns the IDs of the held ones.
     pub(super) fn expire_backups(&self, index: u16, release: &[String]) -> Vec<String> {
-        let (mut config, mut options) = (self.config(index), backup::Options::default());
-        (config.keep_days, options.shard_index) = (0, Some(index));
-        options.release = release.to_vec();
-        let completed = Job::start(&Extended::new(config, options), "").finish();
+        let mut config = self.config(index);
+        (config.keep_days, config.options.shard_index) = (0, Some(index));
+        config.options.release = release.to_vec();
+        let completed = Job::start(&config, "").finish();
         let held = completed.unwrap().held.unwrap();
         held.into_iter().map(|it| it.id).collect()
     }
@@ -177,8 +178,6 @@ impl Cluster {
             master,
             ..
         } = self.config(index);
-        let mut options = archive::Options::default();
-        options.master = master;
         let config = archive::Config {
             store,
             owner,
@@ -186,8 +185,12 @@ impl Cluster {
             replicas,
             interval_millis: 50,
             listen: LOOPBACK,
+            options: archive::Options {
+                master,
+                ..archive::Options::default()
+            },
         };
-        Archiver::start("archive", &Extended::new(config, options))
+        Archiver::start("archive", &config)
     }
 
     /// Takes the backup that the archiver requests, and waits until the archive continues it.
@@ -289,16 +292,17 @@ pub(super) fn start_restore(
         target: target.clone(),
         group: group.clone(),
         listen: LOOPBACK,
+        options: options.clone(),
     };
-    Restorer::start("restore", &Extended::new(config, options))
+    Restorer::start("restore", &config)
 }
 
 /// The slot map that the mover reports, which is empty if it serves data.
 pub(super) fn slot_map(restorer: &Restorer) -> Result<Vec<String>, Failure> {
     restorer.wait("the store is read", |status| {
-        let is_found = status.base.serving || !status.extra.slot_map.is_empty();
-        let found = is_found.then_some(Ok(status.extra.slot_map));
-        status.base.failure.map(Err).or(found)
+        let is_found = status.serving || !status.coverage.slot_map.is_empty();
+        let found = is_found.then_some(Ok(status.coverage.slot_map));
+        status.failure.map(Err).or(found)
     })
 }
 
@@ -312,8 +316,8 @@ pub(super) fn fill(restorer: &Restorer, slots: &str) -> Server {
     };
     let server = start(&[placeholder, Node::replica(0)], 1, &[]);
     restorer.wait("the server has all the data", |status| {
-        assert_eq!(status.base.failure, None);
-        status.base.end.filter(|end| server.has(end))
+        assert_eq!(status.failure, None);
+        status.end.filter(|end| server.has(end))
     });
     assert_eq!(server.info("unexpected_error_replies"), "0");
     server.run(&format!(

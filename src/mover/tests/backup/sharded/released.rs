@@ -8,8 +8,8 @@
 use std::fs;
 use std::process::Command;
 
-use pipeline_mover_api::restore::{self, Coverage, Target};
-use pipeline_mover_api::{Cause, Extended, Group, Store, archive, backup, fork, shard};
+use pipeline_mover_api::restore::{self, Target};
+use pipeline_mover_api::{Cause, Group, Store, archive, backup, fork, shard};
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
 use tempfile::TempDir;
@@ -122,10 +122,10 @@ fn released_seals_report_whether_the_last_writes_are_stored() {
     let released = Released::new();
     let complete = released.inherit(0, "3");
     assert_eq!(contents(&complete, NEW_MAP[0]), "c=6");
-    assert_eq!(complete.status().extra.omitted, None);
+    assert_eq!(complete.status().coverage.omitted, None);
     let unconfirmed = released.inherit(1, "3");
     assert_eq!(contents(&unconfirmed, NEW_MAP[1]), "a=6 b=6");
-    let omitted = unconfirmed.status().extra.omitted.unwrap();
+    let omitted = unconfirmed.status().coverage.omitted.unwrap();
     assert!(omitted.contains("may be missing"), "{omitted}");
 }
 
@@ -152,10 +152,12 @@ fn a_former_owner_of_a_released_folder_continues_in_a_fork() {
         master: Some(service::at(server.port)),
         keep_days: 0,
         report_file: Some(mover::REPORT.into()),
+        options: backup::Options {
+            shard_index: Some(1),
+            ..backup::Options::default()
+        },
     };
-    let mut options = backup::Options::default();
-    options.shard_index = Some(1);
-    let completed = mover::Job::start(&Extended::new(config, options), "").finish();
+    let completed = mover::Job::start(&config, "").finish();
     assert_eq!(
         completed.unwrap().prune_failure,
         Some(fork::displaced("1", &owner(1, "2")))
@@ -164,7 +166,7 @@ fn a_former_owner_of_a_released_folder_continues_in_a_fork() {
     assert_eq!(contents(&released.inherit(1, "1"), slots), "a=123 b=123");
     let heir = released.inherit(1, "3");
     assert_eq!(contents(&heir, slots), "a=6 b=6");
-    let omitted = heir.status().extra.omitted.unwrap();
+    let omitted = heir.status().coverage.omitted.unwrap();
     assert!(omitted.ends_with("in the folder forks/1"), "{omitted}");
 }
 
@@ -175,12 +177,12 @@ fn released_configurations_and_reports_load_whole() {
         let loaded = T::deserialize(&released).unwrap_or_else(|error| panic!("{name}: {error}"));
         assert_contains(&name, &json!(loaded), &released);
     }
-    assert_loads::<Extended<archive::Config, archive::Options>>("archive", "config");
+    assert_loads::<archive::Config>("archive", "config");
     assert_loads::<archive::Status>("archive", "status");
-    assert_loads::<Extended<backup::Config, backup::Options>>("backup", "config");
+    assert_loads::<backup::Config>("backup", "config");
     assert_loads::<backup::Report>("backup", "report");
     for purpose in ["survey", "inherit"] {
-        assert_loads::<Extended<restore::Config, restore::Options>>(purpose, "config");
-        assert_loads::<Extended<restore::Status, Coverage>>(purpose, "status");
+        assert_loads::<restore::Config>(purpose, "config");
+        assert_loads::<restore::Status>(purpose, "status");
     }
 }

@@ -21,14 +21,13 @@ use pipeline_mover_api::{
 use super::{cron_job, require_backups};
 use crate::{
     api::{
-        BackupSpec, BootstrapSpec,
+        BackupSpec, BootstrapSpec, Pipeline,
         image::{DUKE, DUKE_VARIABLE},
         mover::COMPONENT,
-        resource::Pipeline,
     },
     controller::{
         observe::{MainContainer, PodFacts},
-        resolve::{Defaults, resolve_spec},
+        resolve::{Defaults, resolve},
     },
     kubernetes::request::Api,
     plugin::{
@@ -227,8 +226,7 @@ fn listing_pod(pipeline: &Pipeline, defaults: &Defaults) -> anyhow::Result<Pod> 
     let spec = &mut restoring.spec;
     spec.bootstrap = Some(bootstrap_from(require_backups(pipeline)?));
     (spec.backup, spec.standby) = (None, None);
-    let objects =
-        render::follow::objects(&resolve_spec(&restoring, defaults)?, &LinkState::default());
+    let objects = render::follow::objects(&resolve(&restoring, defaults)?, &LinkState::default());
     let deployment = objects.iter().find_map(|it| it.as_deployment());
     let template = deployment
         .context("a restore has no pod")?

@@ -1,7 +1,7 @@
 //! Shows the backups that are held because data was lost after them, and asks before they are released.
 
 use crate::{
-    api::{HeldBackup, resource::Pipeline},
+    api::{HeldBackup, Pipeline},
     plugin::{agree, progress::note, table},
 };
 

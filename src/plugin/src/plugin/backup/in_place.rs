@@ -12,7 +12,6 @@ use super::preflight;
 use crate::plugin::{
     arguments::backup::RestoreArguments,
     cluster::Cluster,
-    command_line::RestoreOptions,
     progress::note,
     repair::Groups,
     require_terminal, say,
@@ -20,17 +19,13 @@ use crate::plugin::{
     time::show,
 };
 
-pub(super) async fn run(
-    cluster: &Cluster,
-    arguments: &RestoreArguments,
-    options: &RestoreOptions,
-) -> anyhow::Result<()> {
+pub(super) async fn run(cluster: &Cluster, arguments: &RestoreArguments) -> anyhow::Result<()> {
     let target = preflight::target(arguments, &Zoned::now())?;
     let target = target.context("--in-place needs --to-time, --before-flush or --backup")?;
-    require_terminal(options.yes || arguments.dry_run)?;
+    require_terminal(arguments.yes || arguments.dry_run)?;
     let name = arguments.name.as_deref().unwrap_or_default();
     let groups = Box::pin(Groups::find(cluster, name)).await?;
-    let requests = groups.requests(cluster, &options.repair, |worker, shard| {
+    let requests = groups.requests(cluster, &arguments.repair, |worker, shard| {
         let rollback = Rollback {
             live: worker.live.clone(),
             store: worker.store.clone(),
@@ -58,7 +53,7 @@ pub(super) async fn run(
         if arguments.dry_run {
             return Ok(());
         }
-        Box::pin(groups.authorise(cluster, sessions, options.yes, &options.repair)).await?;
+        Box::pin(groups.authorise(cluster, sessions, arguments.yes, &arguments.repair)).await?;
         begun = plans.first().map(|plan| repetition(&chosen, plan));
         let (_, counts) = groups.apply(sessions, |_| true).await?;
         say(&format!(

@@ -7,10 +7,7 @@ use serde::Serialize;
 
 use super::{catalogue, held, require_backups};
 use crate::{
-    api::{
-        BackupStatus, StoredBackup,
-        resource::{ConditionType, Pipeline, condition},
-    },
+    api::{BackupStatus, ConditionType, Pipeline, StoredBackup, condition},
     plugin::{
         arguments::Format,
         cluster::Cluster,
@@ -88,7 +85,7 @@ pub(super) fn show(
 impl Listing {
     fn of(pipeline: &Pipeline) -> anyhow::Result<Self> {
         let store = require_backups(pipeline)?.store.location();
-        let mut status = pipeline.status.clone().unwrap_or_default().base;
+        let mut status = pipeline.status.clone().unwrap_or_default();
         let kinds = [ConditionType::BackedUp, ConditionType::Archiving].map(ConditionType::as_str);
         status
             .conditions

@@ -9,7 +9,7 @@ use pipeline_mover_api::{
 };
 
 use crate::{
-    api::{image, quantity, resource::DataSpec},
+    api::{DataSpec, image, quantity},
     plugin::{arguments::backup::RestoreArguments, table::size, time},
 };
 

@@ -12,15 +12,13 @@ use tokio::time::sleep;
 use super::{catalogue, preflight, require_backups};
 use crate::{
     api::{
-        BootstrapSpec, FollowStage, label,
-        names::Names,
-        resource::{ConditionType, DataSpec, Pipeline, PipelineSpec, condition},
+        BootstrapSpec, ConditionType, DataSpec, FollowStage, Pipeline, PipelineSpec, condition,
+        label, names::Names,
     },
-    controller::resolve::{Defaults, resolve_spec},
+    controller::resolve::{Defaults, resolve},
     plugin::{
         arguments::{Format, backup::RestoreArguments},
         cluster::Cluster,
-        command_line::RestoreOptions,
         edit,
         error::describe,
         progress::{POLL, Progress, START_MAX, note},
@@ -50,7 +48,6 @@ pub(super) async fn run(
     cluster: anyhow::Result<Cluster>,
     manifest: Option<Pipeline>,
     arguments: &RestoreArguments,
-    options: &RestoreOptions,
 ) -> anyhow::Result<()> {
     let target = preflight::target(arguments, &Zoned::now())?;
     if let Some(source) = manifest.as_ref().filter(|_| arguments.dry_run) {
@@ -70,8 +67,8 @@ pub(super) async fn run(
     }
     let (name, is_from_file) = (derived.new.name_any(), arguments.file.is_some());
     let existing = unfinished(cluster, &derived.new).await?;
-    if !options.yes {
-        let image = options.image.as_deref();
+    if !arguments.yes {
+        let image = arguments.image.as_deref();
         Box::pin(check(cluster, &source, &derived, is_from_file, image)).await?;
     }
     if existing.is_some() {
@@ -287,7 +284,7 @@ fn derive(
         (None, Some(_)) => original.clone(),
         (None, None) => format!("{original:.31}-restored"),
     };
-    let status = source.status.clone().unwrap_or_default().base;
+    let status = source.status.clone().unwrap_or_default();
     require_target_after_loss(source, target.as_ref())?;
     let target = target.unwrap_or(match backup.continuous {
         Some(_) => Target::LatestTime,
@@ -344,7 +341,7 @@ fn derive(
     if name != original {
         notes.extend(bindings::rename(&mut new));
     }
-    resolve_spec(&new.as_new_group(), &Defaults::default())?;
+    resolve(&new.as_new_group(), &Defaults::default())?;
     Ok(Derived { new, target, notes })
 }
 

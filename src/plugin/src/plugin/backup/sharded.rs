@@ -6,10 +6,7 @@ use kube::ResourceExt as _;
 
 use super::{back_up_and_release, catalogue, list};
 use crate::{
-    api::{
-        BackupSpec, BackupStatus,
-        resource::{Pipeline, ShardedPipeline},
-    },
+    api::{BackupSpec, BackupStatus, Pipeline, ShardedPipeline},
     plugin::{
         arguments::Format,
         cluster::Cluster,

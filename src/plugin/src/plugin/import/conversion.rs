@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::{omission::Omissions, tree};
 use crate::{
-    api::{GROUP, resource::PipelineSpec},
+    api::{GROUP, PipelineSpec},
     kubernetes::decode::Decode as _,
 };
 

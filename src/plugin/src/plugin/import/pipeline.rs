@@ -8,7 +8,7 @@ use super::{
     tree::{self, join},
 };
 use crate::{
-    api::{GROUP, label, names::Names, resource::Pipeline},
+    api::{GROUP, Pipeline, label, names::Names},
     kubernetes::decode::Decode as _,
     plugin::protection,
     render::client,

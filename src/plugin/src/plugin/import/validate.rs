@@ -12,8 +12,8 @@ use super::{
     tree,
 };
 use crate::{
-    api::{ShardSpec, crd, directive, image, names, resource::Pipeline, shard, sharded},
-    controller::resolve::{Defaults, Problem, resolve_spec},
+    api::{Pipeline, ShardSpec, crd, directive, image, names, shard, sharded},
+    controller::resolve::{Defaults, Problem, resolve},
     kubernetes::decode::Decode as _,
 };
 
@@ -104,14 +104,17 @@ fn problems(pipeline: &Pipeline, is_template: bool) -> Vec<Problem> {
     let (mut pipeline, mut defaults) = (pipeline.as_new_group(), Defaults::default());
     if is_template {
         // The last shard has the longest name.
-        let mut last = ShardSpec::default();
-        last.parent = pipeline.metadata.name.take().unwrap_or_default();
-        (last.index, last.version) = (shard::SHARDS_MAX - 1, 1);
+        let last = ShardSpec {
+            parent: pipeline.metadata.name.take().unwrap_or_default(),
+            index: shard::SHARDS_MAX - 1,
+            version: 1,
+            ..ShardSpec::default()
+        };
         pipeline.metadata.name = Some(shard::name(&last.parent, last.index));
         pipeline.spec.shard = Some(last.into());
         image::SHARDED.clone_into(&mut defaults.redis_image);
     }
-    resolve_spec(&pipeline, &defaults)
+    resolve(&pipeline, &defaults)
         .err()
         .map_or_else(Vec::new, |it| it.problems)
 }

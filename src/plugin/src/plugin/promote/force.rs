@@ -11,12 +11,7 @@ use tokio::time::{sleep, timeout};
 
 use super::{POLL_INTERVAL, fence, progress};
 use crate::{
-    api::{
-        FollowStage, Phase,
-        follow::AWAITS_FENCE,
-        label,
-        resource::{ConditionType, Pipeline},
-    },
+    api::{ConditionType, FollowStage, Phase, Pipeline, follow::AWAITS_FENCE, label},
     plugin::{cluster::Cluster, error::describe, say},
 };
 

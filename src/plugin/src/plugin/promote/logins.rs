@@ -10,9 +10,7 @@ use kube::ResourceExt as _;
 
 use crate::{
     api::{
-        Discovery, PasswordSecret, Promote,
-        access::CLIENT_USER,
-        resource::{ConditionType, Pipeline, condition},
+        ConditionType, Discovery, PasswordSecret, Pipeline, Promote, access::CLIENT_USER, condition,
     },
     kubernetes::request::Api,
     plugin::{cluster::Cluster, error::describe},

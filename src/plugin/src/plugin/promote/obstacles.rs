@@ -4,11 +4,8 @@ use anyhow::ensure;
 
 use super::logins::Findings;
 use crate::{
-    api::{
-        Discovery, MASTER_NAME, Plaintext, ServiceTarget, SourceSpec,
-        resource::{Pipeline, PipelineSpec},
-    },
-    controller::resolve::{Defaults, resolve_spec},
+    api::{Discovery, MASTER_NAME, Pipeline, PipelineSpec, Plaintext, ServiceTarget, SourceSpec},
+    controller::resolve::{Defaults, resolve},
     plugin::error::describe,
 };
 
@@ -93,7 +90,7 @@ fn applying<const N: usize>(checks: [(bool, String); N]) -> Vec<String> {
 fn own(pipeline: &Pipeline) -> anyhow::Result<Vec<String>> {
     let (spec, data) = (
         &pipeline.spec,
-        resolve_spec(pipeline, &Defaults::default())?.data,
+        resolve(pipeline, &Defaults::default())?.data,
     );
     let required = data
         .live()

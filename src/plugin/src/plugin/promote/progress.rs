@@ -8,9 +8,7 @@ use kube::ResourceExt as _;
 use pipeline_mover_api::link::MISSING_COMMANDS;
 
 use crate::api::{
-    FollowStage, FollowStatus, Promote,
-    follow::AWAITS_FENCE,
-    resource::{ConditionType, Pipeline},
+    ConditionType, FollowStage, FollowStatus, Pipeline, Promote, follow::AWAITS_FENCE,
 };
 
 /// How to fence a source.

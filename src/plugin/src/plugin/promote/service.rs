@@ -10,8 +10,8 @@ use serde_json::json;
 
 use super::{patch, template};
 use crate::{
-    api::{AdditionalService, ServiceTarget, label, resource::Pipeline},
-    controller::resolve::{Defaults, resolve_spec},
+    api::{AdditionalService, Pipeline, ServiceTarget, label},
+    controller::resolve::{Defaults, resolve},
     kubernetes::request::Api,
     plugin::{cluster::Cluster, edit::MANAGER, say},
     render,
@@ -151,7 +151,7 @@ fn rewritten(old: &Service, pipeline: &Pipeline) -> anyhow::Result<Service> {
         has_own_ip,
         "it is headless or not of type ClusterIP; change its selector yourself"
     );
-    let resolved = resolve_spec(pipeline, &Defaults::default()).map_err(|invalid| {
+    let resolved = resolve(pipeline, &Defaults::default()).map_err(|invalid| {
         let problems = invalid
             .problems
             .iter()
@@ -198,7 +198,7 @@ mod tests {
 
     use super::*;
     use crate::{
-        api::resource::PipelineSpec,
+        api::PipelineSpec,
         kubernetes::ownership::{Owner, Ownership},
     };
 

@@ -17,9 +17,7 @@ use super::{
 };
 use crate::{
     api::{
-        FollowStage, Promote,
-        follow::AWAITS_FENCE,
-        resource::{Pipeline, ShardedPipeline},
+        FollowStage, Pipeline, Promote, ShardedPipeline, follow::AWAITS_FENCE,
         sharded::ShardedStandby,
     },
     plugin::{arguments::promote::PromoteArguments, cluster::Cluster, edit, error::describe, say},

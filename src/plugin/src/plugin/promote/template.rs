@@ -5,7 +5,7 @@ use kube::api::ObjectMeta;
 use serde_json::{Value, json};
 
 use crate::{
-    api::resource::ShardedPipeline,
+    api::ShardedPipeline,
     kubernetes::request::Api,
     plugin::{cluster::Cluster, edit},
 };

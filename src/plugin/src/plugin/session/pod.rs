@@ -21,13 +21,12 @@ use pipeline_mover_api::{
 
 use crate::{
     api::{
-        REDIS_PORT, REDIS_TLS_PORT, image,
+        Pipeline, REDIS_PORT, REDIS_TLS_PORT, image,
         label::{self, Component},
         mover::{COMPONENT, TASK, Task, UNDO_TASK},
         quantity,
-        resource::Pipeline,
     },
-    controller::resolve::{Defaults, resolve_spec},
+    controller::resolve::{Defaults, resolve},
     render::{self, client::PASSWORD, server_config::USERS_FOLDER, tls, user::Identity},
 };
 
@@ -291,7 +290,7 @@ pub(in crate::plugin) fn with_store(
         .unwrap_or_default();
     let config: backup::Config =
         serde_json::from_str(text).context("reading the CronJob's configuration")?;
-    let resolved = resolve_spec(pipeline, &Defaults::default())?;
+    let resolved = resolve(pipeline, &Defaults::default())?;
     let directives = resolved.data.custom.iter();
     let directives = directives.filter(|it| {
         let is_encoding = ENCODING_DIRECTIVES

@@ -12,8 +12,7 @@ use tokio::time::{sleep, timeout};
 use super::{Sharded, as_pipeline};
 use crate::{
     api::{
-        ExternalEndpoint, FollowStage, Phase, Slots,
-        resource::{ConditionType, Pipeline},
+        ConditionType, ExternalEndpoint, FollowStage, Phase, Pipeline, Slots,
         sharded::{Resharding, ShardedStandby},
     },
     plugin::{
@@ -73,7 +72,7 @@ struct ShardLine {
 
 impl ShardLine {
     fn of(shard: &Pipeline) -> Self {
-        let status = shard.status.clone().unwrap_or_default().base;
+        let status = shard.status.clone().unwrap_or_default();
         Self {
             name: shard.name_any(),
             phase: status.phase,

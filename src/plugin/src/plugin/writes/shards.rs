@@ -16,8 +16,8 @@ use super::{Found, line, read_archive, stopped_after, worker};
 use crate::{
     api::shard,
     plugin::{
+        arguments::data::WritesArguments,
         cluster::Cluster,
-        command_line::WritesArguments,
         progress::note,
         say,
         session::{self, PodRequest, Session},

@@ -14,20 +14,20 @@ use super::super::{
     world::{Desired, World},
 };
 use crate::{
-    api::resource::Pipeline,
+    api::Pipeline,
     controller::{
         memory::Memory,
         observe::VolumeFacts,
         plan::{
             Plan,
-            sizing::Request,
+            config::sizing::Request,
             step::{Action, maintenance::Task},
             tests::{
                 replan::plan,
                 scene::{duke, lines, node},
             },
         },
-        resolve::{lifecycle::keep_pinned_template, resolve_spec},
+        resolve::{lifecycle::keep_pinned_template, resolve},
     },
     kubernetes::{admission::Verdict, decode::Decode},
 };
@@ -87,7 +87,7 @@ impl Model {
 
     pub(super) fn plan_once(&mut self) -> Plan {
         let pipeline = Pipeline::new("tea", Decode::decode_value(&self.spec).unwrap());
-        let mut resolved = resolve_spec(&pipeline, &self.defaults).unwrap();
+        let mut resolved = resolve(&pipeline, &self.defaults).unwrap();
         keep_pinned_template(&mut resolved, &pipeline.spec, self.set());
         let scene = &mut self.world.scene;
         let wanted = &mut scene.wanted;

@@ -7,8 +7,8 @@ use serde_json::json;
 use super::{driver::Model, stored};
 use crate::{
     api::{
-        FollowStage, FollowStatus, Lifecycle, Promote, SourceSpec,
-        condition::{self, ConditionStatus, ConditionType, Reason, Verdict},
+        ConditionStatus, ConditionType, FollowStage, FollowStatus, Lifecycle, Promote, Reason,
+        SourceSpec, Verdict, condition,
         follow::{Origin, Request},
     },
     controller::plan::{Plan, backup, tests::scene::follower},
@@ -45,7 +45,7 @@ pub(super) fn crowd_dukes(model: &mut Model) {
     model.scene.wait(Duration::from_mins(1));
 }
 
-/// A group whose status has every condition at True, for the previous generation.
+/// A group whose status has the usual conditions at True, for the previous generation.
 fn group(case: Case, paused: bool) -> Model {
     let mut model = Model::running(&stored("1Gi", "standard"));
     model.spec["paused"] = json!(paused);
@@ -54,13 +54,28 @@ fn group(case: Case, paused: bool) -> Model {
         interval_seconds: Some(1),
         ..backup::Request::default()
     });
-    let all = ConditionType::ALL.map(|kind| Verdict {
-        kind,
-        truth: ConditionStatus::True,
-        reason: Reason::AsWanted,
-        message: String::new(),
-    });
-    condition::merge(&mut seen.status.conditions, &all, Some(1), seen.time);
+    let omitted = [
+        ConditionType::DataLost,
+        ConditionType::Maintained,
+        ConditionType::Reconciling,
+        ConditionType::Stalled,
+        ConditionType::SwitchingOver,
+        ConditionType::Synchronous,
+    ];
+    let all = ConditionType::of_pipeline()
+        .filter(|it| !omitted.contains(it))
+        .map(|kind| Verdict {
+            kind,
+            truth: ConditionStatus::True,
+            reason: Reason::AsWanted,
+            message: String::new(),
+        });
+    condition::merge(
+        &mut seen.status.conditions,
+        &all.collect::<Vec<_>>(),
+        Some(1),
+        seen.time,
+    );
     seen.spec_generation = Some(2);
     match case {
         Case::Serving | Case::Invalid => {}

@@ -15,11 +15,7 @@ use super::super::{
     world::World,
 };
 use crate::{
-    api::{
-        Phase, ShardSpec, image, label,
-        resource::{Pipeline, PipelineSpec},
-        shard::Shard,
-    },
+    api::{Phase, Pipeline, PipelineSpec, ShardSpec, image, label, shard::Shard},
     controller::{observe::Answer, plan::plan, tests::api::merge},
     kubernetes::cache::Cache,
     tests::{
@@ -128,7 +124,7 @@ impl<'a> User<'a> {
             self.take(&Step::Data(80))?;
             self.take(&Step::Disk(size.map_or(0, |_| 85)))?;
             self.settle(|user| {
-                let grown = user.world.added().maintenance.as_ref();
+                let grown = user.world.status().maintenance.as_ref();
                 grown.is_some_and(|it| it.memory.is_some() && it.storage.as_deref() == size)
             })?;
             self.take(&Step::Data(0))?;
@@ -283,10 +279,11 @@ impl<'a> User<'a> {
     fn message_of_shard(&self) -> Option<String> {
         let scene = &self.world.scene;
         let (mut wanted, mut seen) = (scene.wanted.clone(), scene.seen.clone());
-        let spec = with_defaults!(ShardSpec {
+        let spec = ShardSpec {
             parent: PARENT.to_owned(),
             may_update: true,
-        });
+            ..ShardSpec::default()
+        };
         wanted.shard = Some(Shard { spec });
         for duke in &mut seen.dukes {
             if let Answer::Given(report) = &mut duke.answer {
@@ -294,7 +291,7 @@ impl<'a> User<'a> {
                 report.settings.extend([version]);
             }
         }
-        let plan = plan(
+        let (plan, _) = plan(
             &wanted,
             &seen,
             self.world.desired()?,
@@ -360,7 +357,7 @@ impl<'a> User<'a> {
         other.world.upgrade_operator(image::DUKE, Some(patch));
         other.read_message()?;
         let failed = Pipeline::new("first", PipelineSpec::default());
-        let mut failed = other.world.with_added(failed);
+        let mut failed = other.world.with_decisions(failed);
         failed.metadata.namespace = Some("market".to_owned());
         self.world.upgrade_operator(image::DUKE, Some(patch));
         let cache = Cache::of(vec![DeserializeGuard(Ok(failed))]);

@@ -1,7 +1,6 @@
 //! The memory limit of a restore into a group of 1 GiB that may grow to 8 GiB.
 
 use super::*;
-use crate::api::resource;
 
 fn set_bound(scene: &mut Scene, bound: &str) {
     scene.wanted.maintenance.spec =
@@ -100,9 +99,7 @@ fn pods_that_cannot_start_at_the_bound_are_explained_and_follow_a_lower_one() {
         let mut scene = restoring(Some(OwnStore::Restore));
         obstacle(&mut scene);
         let conditions = scene.plan().status.conditions;
-        let maintained = resource::ConditionType::Maintained
-            .find(&conditions)
-            .unwrap();
+        let maintained = ConditionType::Maintained.find(&conditions).unwrap();
         assert_eq!(maintained.reason, "GrowthBlocked");
         for words in [
             "limit of 8Gi",

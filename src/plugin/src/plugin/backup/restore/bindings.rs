@@ -2,7 +2,7 @@
 
 use kube::ResourceExt as _;
 
-use crate::api::resource::Pipeline;
+use crate::api::Pipeline;
 
 /// Appends the copy's name to each binding Secret and generated `passwordSecret`, and returns a note for each.
 ///

@@ -13,14 +13,12 @@ use super::{
 };
 use crate::{
     api::{
-        image, label, names::Names, resource::ShardedPipeline, shard_backup::RestoreStage,
-        sharded::NAME_MAX,
+        ShardedPipeline, image, label, names::Names, shard_backup::RestoreStage, sharded::NAME_MAX,
     },
     plugin::{
         arguments::{Format, backup::RestoreArguments},
         backup::{catalogue, preflight, sharded::require_backups},
         cluster::Cluster,
-        command_line::RestoreOptions,
         edit,
         progress::{POLL, Progress, START_MAX, note},
         say,
@@ -35,7 +33,6 @@ pub(in crate::plugin::backup) async fn run(
     cluster: anyhow::Result<Cluster>,
     source: &Sharded,
     arguments: &RestoreArguments,
-    options: &RestoreOptions,
 ) -> anyhow::Result<()> {
     let target = preflight::target(arguments, &Zoned::now())?;
     for shard in &source.shards {
@@ -55,8 +52,8 @@ pub(in crate::plugin::backup) async fn run(
             && cluster.pipelines.get_opt(&name).await?.is_none(),
         "{name} already exists or is being deleted; choose another name with --into"
     );
-    if !options.yes {
-        Box::pin(check(cluster, source, &derived, options)).await?;
+    if !arguments.yes {
+        Box::pin(check(cluster, source, &derived, arguments)).await?;
     }
     if let Some(existing) = &existing {
         if existing.spec.template.bootstrap != new.spec.template.bootstrap {
@@ -149,12 +146,12 @@ async fn check(
     cluster: &Cluster,
     source: &Sharded,
     derived: &Derived,
-    options: &RestoreOptions,
+    arguments: &RestoreArguments,
 ) -> anyhow::Result<()> {
     let found = Box::pin(catalogue::read_shards(
         cluster,
         source,
-        options.image.as_deref(),
+        arguments.image.as_deref(),
         CHECK_START_MAX,
     ))
     .await;
@@ -224,12 +221,12 @@ mod tests {
             shards: vec![shard("shop-0", json!([])), shard("shop-1", json!([lost]))],
         };
         let refusal = async |backup: Option<&str>| {
-            let (cluster, options) = (Err(anyhow!("no cluster")), RestoreOptions::default());
+            let cluster = Err(anyhow!("no cluster"));
             let arguments = RestoreArguments {
                 backup: backup.map(str::to_owned),
                 ..RestoreArguments::default()
             };
-            let outcome = Box::pin(run(cluster, &source, &arguments, &options)).await;
+            let outcome = Box::pin(run(cluster, &source, &arguments)).await;
             outcome.unwrap_err().to_string()
         };
         assert!(refusal(None).await.starts_with("pipeline/shop-1 lost data"));

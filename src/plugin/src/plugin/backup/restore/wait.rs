@@ -9,7 +9,7 @@ use pipeline_mover_api::Cause;
 use tokio::time::sleep;
 
 use crate::{
-    api::resource::{ConditionType, Pipeline, Reason},
+    api::{ConditionType, Pipeline, Reason},
     plugin::{
         backup::preflight::ARCHIVE_LAG,
         cluster::Cluster,

@@ -4,8 +4,8 @@ use kube::{CustomResource, KubeSchema};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-use super::pipeline::PipelineSpec;
-use crate::api::sharded::status::ShardedPipelineStatus;
+use super::status::ShardedPipelineStatus;
+use crate::api::PipelineSpec;
 
 /// The desired state of a sharded Pipeline. `{}` runs three shards.
 #[derive(Clone, CustomResource, Debug, Deserialize, KubeSchema, PartialEq, Serialize)]

@@ -1,6 +1,8 @@
 //! The table of conditions, for both kinds, and how they are set. The phase, metrics, `docs/conditions.md` and the compatibility
 //! test derive from it.
 
+#![expect(missing_docs, reason = "the remaining names explain themselves")]
+
 use k8s_openapi::{
     apimachinery::pkg::apis::meta::v1::{Condition, Time},
     jiff::Timestamp,

@@ -1,11 +1,11 @@
-//! Status writes with fields outside the released types.
+//! Status writes when the CRD is newer or older than the operator.
 
 use std::time::Duration;
 
 use serde_json::json;
 
 use super::{OBJECTS, PIPELINE, cluster, executor, operator, settle};
-use crate::controller::{plan::Plan, report::write_whole_status};
+use crate::controller::{plan::Plan, report::write_status};
 
 #[tokio::test]
 async fn unknown_fields_survive_status_writes_and_reach_no_owned_object() {
@@ -31,19 +31,20 @@ async fn a_planned_field_is_written_once_even_if_the_crd_prunes_it() {
         let (executor, path) = (executor(&context), format!("{PIPELINE}/status"));
         let (writes, mut unkept) = (api.count(&path), None);
         for _ in 0..3 {
-            let cached = context.caches.full_pipelines.get("tea", "oolong").unwrap();
+            let cached = context.caches.pipelines.get("tea", "oolong").unwrap();
             let pipeline = cached.0.as_ref().unwrap();
             let before = pipeline.status.as_ref().unwrap();
-            let added = serde_json::from_value(json!({ "later": { "a": 1 } })).unwrap();
+            let mut status = before.clone();
+            status.unknown.insert("later".to_owned(), json!({ "a": 1 }));
             let plan = Plan {
                 steps: Vec::new(),
-                status: before.base.clone(),
+                status,
                 figures: None,
                 requeue: Duration::ZERO,
                 answers: Vec::new(),
             };
             let version = pipeline.metadata.resource_version.as_deref().unwrap();
-            let write = write_whole_status(&executor, before, version, &plan, added, &mut unkept);
+            let write = write_status(&executor, before, version, &plan, &mut unkept);
             Box::pin(write).await.unwrap();
         }
         assert_eq!(api.count(&path), writes + 1);

@@ -12,12 +12,11 @@ use kube::{CustomResource, KubeSchema};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-use super::status::Status;
 use crate::api::{
     AdditionalService, AuthSpec, BackupSpec, BindingSpec, BootstrapSpec, DisruptionBudgetSpec,
     Durability, ExporterSpec, MasterUpdateStrategy, MemorySpec, Metadata, ModulesSpec,
-    MonitoringSpec, NetworkingSpec, PodTemplate, PullPolicy, ResizePolicy, ServiceOptions,
-    ShardSpec, StandbySpec, StorageSpec, TlsSpec, UserBinding,
+    MonitoringSpec, NetworkingSpec, PipelineStatus, PodTemplate, PullPolicy, ResizePolicy,
+    ServiceOptions, ShardSpec, StandbySpec, StorageSpec, TlsSpec, UserBinding,
     discovery::{Announce, DiscoverySpec},
     maintenance::MaintenanceSpec,
     names::Names,
@@ -34,7 +33,7 @@ use crate::api::{
     plural = "pipeline",
     shortname = "pl",
     namespaced,
-    status = "Status",
+    status = "PipelineStatus",
     derive = "PartialEq",
     doc = "A highly available Redis or Valkey replication group with its own failover sentinels.",
     scale(
@@ -245,6 +244,7 @@ impl PipelineSpec {
         self.duke.unknown.clear();
     }
 
+    /// Whether clients are to receive hostnames instead of IP addresses.
     #[must_use]
     pub fn asks_for_hostnames(&self) -> bool {
         let mut discovery = self.discovery.iter();

@@ -2,6 +2,8 @@
 //!
 //! A reason that needs action also needs a row in `src/controller/plan/tests/edits/remedies.yaml`, which tests its advice.
 
+#![expect(missing_docs, reason = "the remaining names explain themselves")]
+
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use pipeline_mover_api::Cause;
 
