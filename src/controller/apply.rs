@@ -19,8 +19,7 @@ use tracing::{debug, debug_span, field::Empty, info, warn};
 
 use super::{
     memory::Memory,
-    observe::{ANSWER_LIMIT, prepare_switchover},
-    plan::step::{Action, Step},
+    plan::step::{Action, ApiRequest, DukeCommand, ServerCommand, Step},
 };
 use crate::{
     api::label::ROLE_MASTER,
@@ -32,12 +31,12 @@ use crate::{
         store::Caches,
     },
     metrics::{Metrics, Outcome},
-    redis_client::{Credentials, Pool, duke, node},
-    render::user::Identity,
+    redis_client::{Credentials, Pool},
     telemetry::traces::within,
 };
 
 mod cluster;
+mod command;
 mod error;
 mod outcome;
 mod write;
@@ -53,7 +52,7 @@ fn may_overlap(step: &Step) -> bool {
 /// Whether the steps that build upon one that failed must not be taken.
 fn is_undermined(action: &Action, error: &Error) -> bool {
     // A former master whose pod is gone has no label any more.
-    let is_gone = matches!(action, Action::LabelPod { .. }) && error.is_stale();
+    let is_gone = matches!(action, Action::Api(ApiRequest::LabelPod { .. })) && error.is_stale();
     action.is_foundation() && !is_gone
 }
 
@@ -201,10 +200,13 @@ impl Executor<'_> {
         let switched = self.switched.lock().unwrap_or_else(PoisonError::into_inner);
         let action = &step.action;
         let delays = action.object().is_some();
-        let harms = matches!(
-            action,
-            Action::Maintain(_) | Action::DeletePod { .. } | Action::RecordSeed { .. }
-        );
+        let harms = match action {
+            Action::Api(ApiRequest::DeletePod { .. } | ApiRequest::RecordSeed { .. })
+            | Action::Server(_, ServerCommand::Cluster { .. } | ServerCommand::DelayStop { .. })
+            | Action::Duke(_, DukeCommand::AssignSlots(_)) => true,
+            Action::Api(request) => request.target().is_some(),
+            Action::Server(..) | Action::Duke(..) => false,
+        };
         switched.is_some() && (delays || harms) && !action.leads_clients()
     }
 
@@ -246,145 +248,27 @@ impl Executor<'_> {
     }
 
     async fn execute_step(&self, action: &Action, memory: &Memory) -> Result<Reply, Error> {
-        let taken = match action {
-            Action::Adopt {
-                object,
-                uid,
-                resource_version,
-            } => self.adopt(object, uid, resource_version).await,
-            Action::Apply(object) => return self.apply(object).await.map(Reply::Rewritten),
-            Action::Create(object) => {
-                let created = self.create(object, memory.is_foreign(&object.id())).await;
-                return created.map(Reply::Rewritten);
-            }
-            Action::DeleteObject {
-                id,
-                uid,
-                resource_version,
-            } => self.delete(id, uid, resource_version).await,
-            Action::DeletePod { name, uid, removal } => self.delete_pod(name, uid, removal).await,
-            Action::LabelPod {
-                name,
-                uid,
-                role,
-                deposes: _,
-            } => self.label(name, uid, *role).await,
-            Action::Maintain(maintenance) => return self.maintain(maintenance).await,
-            Action::RefreshSlice { name, emptied } => self.refresh_slice(name, emptied).await,
-            Action::RenewFiles { name, uid, at } => self.renew_files(name, uid, *at).await,
-            Action::RecordSeed {
-                status,
-                resource_version,
-            } => self
-                .write_status("RecordSeed", status, resource_version)
-                .await
-                .map(drop),
-            Action::DeleteUser { .. }
-            | Action::FailOver { .. }
-            | Action::Promote { .. }
-            | Action::Replicate { .. }
-            | Action::SeedDuke { .. }
-            | Action::SetClientAccess { .. }
-            | Action::SetDuke { .. }
-            | Action::SetNode { .. }
-            | Action::SetTls { .. }
-            | Action::SetUser { .. }
-            | Action::TellExternal { .. }
-            | Action::TellNodes { .. }
-            | Action::TellPasswords { .. }
-            | Action::TellRoster { .. } => self.command_server(action).await,
-        };
-        taken.map(|()| Reply::Rewritten(Deviations::default()))
-    }
-
-    /// Steps at data nodes and Dukes.
-    #[expect(clippy::too_many_lines, reason = "one short arm per action")]
-    async fn command_server(&self, action: &Action) -> Result<(), Error> {
         let step = action.name();
-        let user = self.credentials.ok_or(Error::NoCredentials { step })?;
-        let limit = ANSWER_LIMIT;
-        let ordered = match action {
-            Action::DeleteUser { node, name } => node::delete_user(*node, user, name, limit).await,
-            Action::FailOver { duke, from, to } => {
-                prepare_switchover(*from, user).await;
-                duke::hand_over(*duke, user, (*from, *to), limit).await
+        let own = || self.credentials.ok_or(Error::NoCredentials { step });
+        let sent = match action {
+            Action::Api(request) => return self.request(request, memory).await,
+            Action::Server(
+                address,
+                command @ ServerCommand::Cluster {
+                    peer: Some(peer), ..
+                },
+            ) => {
+                let access = self.access(peer).ok_or(Error::NoCredentials { step })?;
+                self.command_server(*address, &access.credentials, command)
+                    .await
             }
-            Action::Promote { node, expected } => node::promote(*node, user, expected, limit).await,
-            Action::Replicate {
-                node,
-                run_id,
-                master,
-                demotes,
-            } => node::replicate(*node, user, (run_id, *demotes), *master, limit).await,
-            Action::SeedDuke {
-                duke,
-                seed,
-                quorum,
-                members,
-            } => duke::seed(*duke, user, *seed, (*quorum, members), limit).await,
-            Action::SetClientAccess {
-                node,
-                access,
-                reads_config,
-            } => node::set_client_access(*node, user, access, *reads_config, limit).await,
-            Action::SetDuke {
-                duke,
-                option,
-                value,
-            } => duke::set(*duke, user, option, value, limit).await,
-            Action::SetNode {
-                node,
-                run_id: _,
-                directive,
-                value,
-            } => {
-                let set = |connection| node::set_config(connection, directive, value);
-                self.connections.ask(*node, user, limit, set).await
+            Action::Server(address, command) => {
+                self.command_server(*address, own()?, command).await
             }
-            Action::SetTls { node, directives } => {
-                let told = node::set_together(*node, user, directives, limit).await;
-                // The kubelet may take a minute to bring the files; it is asked again until they are there.
-                told.or_else(|error| error.answer().map(|_| ()).ok_or(error))
-            }
-            Action::SetUser {
-                node,
-                run_id: _,
-                name,
-                user: wanted,
-            } => node::set_user(*node, user, name, &wanted.rules(), limit).await,
-            Action::TellExternal { duke, addresses } => {
-                duke::tell_external(*duke, user, addresses, limit).await
-            }
-            Action::TellNodes {
-                duke,
-                version,
-                nodes,
-            } => duke::tell_nodes(*duke, user, *version, nodes, limit).await,
-            Action::TellPasswords { node, passwords } => {
-                let known = Identity::AT_SERVERS.map(|who| (who.key(), passwords.access(who)));
-                let of_shard = self.shard_user();
-                let of_shard = of_shard
-                    .as_deref()
-                    .map(|it| (it, passwords.access(Identity::Replica)));
-                let known: Vec<_> = of_shard.into_iter().chain(known).collect();
-                let shown = passwords.of(Identity::Replica);
-                node::set_own_users(*node, user, &known, shown, limit).await
-            }
-            Action::TellRoster { duke, roster } => {
-                duke::tell_roster(*duke, user, roster, limit).await
-            }
-            Action::Adopt { .. }
-            | Action::Apply(_)
-            | Action::Create(_)
-            | Action::DeleteObject { .. }
-            | Action::DeletePod { .. }
-            | Action::LabelPod { .. }
-            | Action::RecordSeed { .. }
-            | Action::Maintain(_)
-            | Action::RefreshSlice { .. }
-            | Action::RenewFiles { .. } => Ok(()),
+            Action::Duke(address, command) => command::duke(*address, own()?, command).await,
         };
-        ordered.map_err(|source| Error::Server { step, source })
+        sent.map_err(|source| Error::Server { step, source })?;
+        Ok(Reply::Rewritten(Deviations::default()))
     }
 
     fn owner(&self) -> Owner<'_> {
@@ -424,25 +308,25 @@ fn waits_for_good(step: &Step, memory: &Memory) -> bool {
 }
 
 fn is_label(step: &Step) -> bool {
-    matches!(step.action, Action::LabelPod { .. })
+    matches!(step.action, Action::Api(ApiRequest::LabelPod { .. }))
 }
 
 /// Whether a step gives a pod the label of the master.
 fn labels_master(step: &Step) -> bool {
-    matches!(&step.action, Action::LabelPod { role: Some(role), .. } if *role == ROLE_MASTER)
+    matches!(&step.action, Action::Api(ApiRequest::LabelPod { role: Some(role), .. }) if *role == ROLE_MASTER)
 }
 
 /// Whether a step makes what pods mount: somebody else's object of its name must not be mounted, and each data pod reads a
 /// key of its own in its ConfigMap, which has to be there first.
 fn makes_files(step: &Step) -> bool {
     let kind = step.action.object().map(Object::kind);
-    let is_new = matches!(step.action, Action::Create(_));
+    let is_new = matches!(step.action, Action::Api(ApiRequest::Create(_)));
     kind == Some(Kind::ConfigMap) || (is_new && kind == Some(Kind::Secret))
 }
 
 /// Whether a step may make pods that mount files.
 fn mounts_files(step: &Step) -> bool {
     let kind = step.action.object().map(Object::kind);
-    let is_new = matches!(step.action, Action::Create(_));
+    let is_new = matches!(step.action, Action::Api(ApiRequest::Create(_)));
     kind == Some(Kind::StatefulSet) || (is_new && kind == Some(Kind::Deployment))
 }

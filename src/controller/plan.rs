@@ -1,6 +1,6 @@
 //! Turns the spec and an observation into steps and a status. Pure.
 //!
-//! [`plan`] decides the mode first, then runs one stage per folder. Each stage asks what the mode allows and returns steps
+//! `plan` decides the mode first, then runs one stage per folder. Each stage asks what the mode allows and returns steps
 //! and verdicts. A folder imports only from the ones before it: `config`, `pods`, `master`, `objects`, `backup`, `status`.
 
 use std::{collections::BTreeMap, convert::Infallible, time::Duration};
@@ -32,7 +32,7 @@ use self::{
     selection::Selection,
     situation::Situation,
     status::{Decisions, figures::Figures, phase},
-    step::{Action, Step},
+    step::{Action, ApiRequest, Step},
     update::{Candidate, Update},
 };
 pub use self::{halt::halt, mode::Halt};
@@ -259,7 +259,7 @@ impl Plan {
     pub fn records_seed(&self) -> bool {
         self.steps
             .iter()
-            .any(|step| matches!(step.action, Action::RecordSeed { .. }))
+            .any(|step| matches!(step.action, Action::Api(ApiRequest::RecordSeed { .. })))
     }
 
     /// Whether it changes nothing, not even the status.

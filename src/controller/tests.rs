@@ -19,7 +19,7 @@ use super::{
     group,
     memory::Memory,
     pass,
-    plan::step::{Action, Removal, Step},
+    plan::step::{Action, ApiRequest, Removal, Step},
     resolve::Defaults,
 };
 use crate::{
@@ -323,12 +323,12 @@ async fn a_former_master_that_keeps_its_label_keeps_others_from_theirs_only() {
     let label = |ordinal: u8, role, deposes| {
         let name = format!("pipeline-oolong-{ordinal}");
         let uid = name.clone();
-        let action = Action::LabelPod {
+        let action = Action::Api(ApiRequest::LabelPod {
             name,
             uid,
             role: Some(role),
             deposes,
-        };
+        });
         Step::new(action, "it is another one now")
     };
     let steps = [
@@ -371,11 +371,11 @@ async fn a_pod_is_not_taken_beside_one_that_somebody_else_takes() {
         path,
         json!({ "apiVersion": "v1", "kind": "Pod", "metadata": metadata }),
     );
-    let action = Action::DeletePod {
+    let action = Action::Api(ApiRequest::DeletePod {
         name: "pipeline-oolong-1".to_owned(),
         uid: "one".to_owned(),
         removal: Removal::Eviction,
-    };
+    });
     let steps = [Step::new(action, "it runs an outdated revision")];
     let context = operator(&api);
     let executor = executor(&context);

@@ -6,7 +6,7 @@ use super::Error;
 use crate::{
     controller::{
         memory::{AcceptedMove, Attempt, Memory, Setting},
-        plan::step::{Action, Step},
+        plan::step::{Action, ApiRequest, DukeCommand, ServerCommand, Step},
     },
     kubernetes::backoff::{self, Refusal},
     render::ApplicationUser,
@@ -59,7 +59,7 @@ pub(super) fn record_outcome(memory: &mut Memory, step: &Step, error: Option<&Er
     let Step { action, why, .. } = step;
     record_refusal(memory, action, error, at);
     match action {
-        Action::FailOver { duke: _, from, to } => {
+        Action::Duke(_, DukeCommand::FailOver { from, to }) => {
             memory.failover_asked = Some(at);
             if error.is_none() {
                 let before = memory.accepted_move.take();
@@ -76,51 +76,29 @@ pub(super) fn record_outcome(memory: &mut Memory, step: &Step, error: Option<&Er
                 order.refusal = error.map(Error::in_full);
             }
         }
-        Action::SetTls { node, .. } => memory.note_told_of_tls(*node, at),
-        Action::SetUser {
-            node: _,
-            run_id,
-            name,
-            user,
-        } => {
+        Action::Server(node, ServerCommand::SetTls { .. }) => memory.note_told_of_tls(*node, at),
+        Action::Server(_, ServerCommand::SetUser { run_id, name, user }) => {
             let refusal = error.and_then(refused_rule);
             record_rights(memory, Setting::of_user(run_id, name), user, refusal);
         }
-        Action::SetNode {
-            node: _,
-            run_id,
-            directive,
-            value,
-        } => {
+        Action::Server(
+            _,
+            ServerCommand::SetNode {
+                run_id,
+                directive,
+                value,
+            },
+        ) => {
             let setting = Setting {
                 run_id: run_id.clone(),
                 directive: directive.clone(),
             };
             record_attempt(memory, setting, value, error);
         }
-        Action::Apply(object) | Action::Create(object) if error.is_none() => {
+        Action::Api(ApiRequest::Apply(object) | ApiRequest::Create(object)) if error.is_none() => {
             memory.note_written(object.id(), object.hash());
         }
-        Action::Adopt { .. }
-        | Action::Apply(_)
-        | Action::Create(_)
-        | Action::DeleteObject { .. }
-        | Action::DeletePod { .. }
-        | Action::DeleteUser { .. }
-        | Action::LabelPod { .. }
-        | Action::Promote { .. }
-        | Action::RecordSeed { .. }
-        | Action::Maintain(_)
-        | Action::RefreshSlice { .. }
-        | Action::RenewFiles { .. }
-        | Action::Replicate { .. }
-        | Action::SeedDuke { .. }
-        | Action::SetClientAccess { .. }
-        | Action::SetDuke { .. }
-        | Action::TellExternal { .. }
-        | Action::TellNodes { .. }
-        | Action::TellPasswords { .. }
-        | Action::TellRoster { .. } => {}
+        Action::Api(_) | Action::Server(..) | Action::Duke(..) => {}
     }
 }
 
@@ -229,11 +207,7 @@ mod tests {
         let mut attempts = |host: u8, minutes: u32, error: Option<&Error>| {
             let from = SocketAddr::from(([10, 0, 0, host], 6379));
             let step = Step::new(
-                Action::FailOver {
-                    duke: from,
-                    from,
-                    to: None,
-                },
+                Action::Duke(from, DukeCommand::FailOver { from, to: None }),
                 "it has to go",
             );
             record_outcome(
@@ -260,11 +234,7 @@ mod tests {
             ..Memory::default()
         };
         let step = |to| {
-            let action = Action::FailOver {
-                duke: node,
-                from: node,
-                to,
-            };
+            let action = Action::Duke(node, DukeCommand::FailOver { from: node, to });
             Step::new(action, "it has to go")
         };
         let refusal = Error::NoCredentials { step: "FailOver" };

@@ -6,17 +6,14 @@ use kube::{
     api::{Patch, PatchParams, PostParams},
     core::DeserializeGuard,
 };
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::{Error, Executor, Reply};
 use crate::{
     api::{FIELD_MANAGER, Pipeline, PipelineSpec, PipelineStatus, label},
     controller::{
-        observe::{PodFacts, delay_stop},
-        plan::step::{
-            Removal,
-            maintenance::{Maintenance, Task},
-        },
+        memory::Memory,
+        plan::step::{ApiRequest, Removal},
     },
     kubernetes::{
         drift::baseline::Deviations,
@@ -27,14 +24,23 @@ use crate::{
     },
 };
 
+/// The metadata of a pod that is being resized. After a failure, `mark` ends in a hyphen and the failed template.
+fn resize_mark(mark: &str) -> Value {
+    let (state, template) = mark.split_once('-').unzip();
+    json!({ "annotations": { (label::RESIZING): state.unwrap_or(mark), (label::FAILED_RESIZE): template } })
+}
+
+/// The metadata of a pod that has reached `revision` in place.
+fn resized(revision: &str) -> Value {
+    json!({
+        "annotations": { (label::RESIZING): null, (label::FAILED_RESIZE): null },
+        "labels": { "controller-revision-hash": revision },
+    })
+}
+
 impl Executor<'_> {
     /// Takes away exactly the pod that was decided on.
-    pub(super) async fn delete_pod(
-        &self,
-        name: &str,
-        uid: &str,
-        removal: &Removal,
-    ) -> Result<(), Error> {
+    async fn delete_pod(&self, name: &str, uid: &str, removal: &Removal) -> Result<(), Error> {
         let writer = self.writer();
         let taken = match removal {
             Removal::Eviction => writer.evict(name, uid).await,
@@ -50,17 +56,14 @@ impl Executor<'_> {
         taken.map_err(|source| refused("DeletePod", name, source))
     }
 
-    pub(super) async fn apply(&self, object: &Object) -> Result<Deviations, Error> {
+    async fn apply(&self, object: &Object) -> Result<Deviations, Error> {
         let applied = self.writer().apply(object).await;
         applied.map_err(|source| refused("Apply", &object.id().to_string(), source))
     }
 
-    pub(super) async fn create(
-        &self,
-        object: &Object,
-        was_foreign: bool,
-    ) -> Result<Deviations, Error> {
+    async fn create(&self, object: &Object, memory: &Memory) -> Result<Deviations, Error> {
         let target = object.id().to_string();
+        let was_foreign = memory.is_foreign(&object.id());
         match self.writer().create(object, was_foreign).await {
             Ok(Creation::Created(rewritten)) => Ok(rewritten),
             Ok(Creation::Adopted) => Ok(Deviations::default()),
@@ -69,98 +72,105 @@ impl Executor<'_> {
         }
     }
 
-    pub(super) async fn adopt(
-        &self,
-        object: &Object,
-        uid: &str,
-        version: &str,
-    ) -> Result<(), Error> {
+    async fn adopt(&self, object: &Object, uid: &str, version: &str) -> Result<(), Error> {
         let adopted = self.writer().adopt(object, uid, version).await;
         adopted.map_err(|source| refused("Adopt", &object.id().to_string(), source))
     }
 
-    pub(super) async fn delete(
-        &self,
-        id: &ObjectId,
-        uid: &str,
-        version: &str,
-    ) -> Result<(), Error> {
+    async fn delete(&self, id: &ObjectId, uid: &str, version: &str) -> Result<(), Error> {
         let deleted = self.writer().delete(id, uid, version).await;
         deleted.map_err(|source| refused("DeleteObject", &id.to_string(), source))
     }
 
-    pub(super) async fn label(
-        &self,
-        name: &str,
-        uid: &str,
-        role: Option<&str>,
-    ) -> Result<(), Error> {
+    async fn label(&self, name: &str, uid: &str, role: Option<&str>) -> Result<(), Error> {
         let labels = json!({ "labels": { (label::ROLE): role } });
         let marked = self.writer().mark_pod(name, uid, labels).await;
         marked.map_err(|source| refused("LabelPod", name, source))
     }
 
-    pub(super) async fn maintain(&self, maintenance: &Maintenance) -> Result<Reply, Error> {
-        let (Maintenance { name, uid, task }, writer) = (maintenance, self.writer());
-        let done = match task {
-            Task::MarkPod(mark) => {
-                let (state, template) = mark.split_once('-').unzip();
-                let metadata = json!({ "annotations": {
-                    (label::RESIZING): state.unwrap_or(mark), (label::FAILED_RESIZE): template,
-                } });
-                writer.mark_pod(name, uid, metadata).await
+    pub(super) async fn request(
+        &self,
+        request: &ApiRequest,
+        memory: &Memory,
+    ) -> Result<Reply, Error> {
+        let (writer, step) = (self.writer(), request.name());
+        let target = request.target().map_or("", |it| it.name.as_str());
+        let described =
+            |result: kube::Result<()>| result.map_err(|source| refused(step, target, source));
+        let done = match request {
+            ApiRequest::Adopt {
+                object,
+                uid,
+                resource_version,
+            } => self.adopt(object, uid, resource_version).await,
+            ApiRequest::Apply(object) => return self.apply(object).await.map(Reply::Rewritten),
+            ApiRequest::Create(object) => {
+                return self.create(object, memory).await.map(Reply::Rewritten);
             }
-            Task::ResizePod(resources) => writer.resize_pod(name, uid, resources).await,
-            Task::FinishResize(revision) => {
-                let metadata = json!({
-                    "annotations": { (label::RESIZING): null, (label::FAILED_RESIZE): null },
-                    "labels": { "controller-revision-hash": revision },
-                });
-                writer.mark_pod(name, uid, metadata).await
+            ApiRequest::DeleteObject {
+                id,
+                uid,
+                resource_version,
+            } => self.delete(id, uid, resource_version).await,
+            ApiRequest::DeletePod { name, uid, removal } => {
+                self.delete_pod(name, uid, removal).await
             }
-            Task::ExpandClaim(size) | Task::GrowClaim(size) => {
-                writer.expand_claim(name, uid, size).await
+            ApiRequest::LabelPod {
+                name, uid, role, ..
+            } => self.label(name, uid, *role).await,
+            ApiRequest::RefreshSlice { name, emptied } => self.refresh_slice(name, emptied).await,
+            ApiRequest::RenewFiles { name, uid, at } => self.renew_files(name, uid, *at).await,
+            ApiRequest::RecordSeed {
+                status,
+                resource_version,
+            } => self
+                .write_status(step, status, resource_version)
+                .await
+                .map(drop),
+            ApiRequest::MarkPod(it, mark) => {
+                described(writer.mark_pod(&it.name, &it.uid, resize_mark(mark)).await)
             }
-            Task::RecordMemory(limit) => writer.record_memory(name, uid, limit.as_deref()).await,
-            Task::MarkSuperseded(is_set) => writer.mark_superseded(name, uid, *is_set).await,
-            Task::DeleteClaim(version) => writer.delete_claim(name, uid, version).await,
-            Task::Orphan(successor) => writer.orphan(uid, successor).await,
-            Task::Redirect(version, master) => writer.redirect_slice(name, version, master).await,
-            Task::DryRun(trial) => match Box::pin(writer.dry_run(trial)).await {
+            ApiRequest::ResizePod(it, resources) => {
+                described(writer.resize_pod(&it.name, &it.uid, resources).await)
+            }
+            ApiRequest::FinishResize(it, revision) => {
+                described(writer.mark_pod(&it.name, &it.uid, resized(revision)).await)
+            }
+            ApiRequest::ExpandClaim(it, size) | ApiRequest::GrowClaim(it, size) => {
+                described(writer.expand_claim(&it.name, &it.uid, size).await)
+            }
+            ApiRequest::RecordMemory(it, limit) => described(
+                writer
+                    .record_memory(&it.name, &it.uid, limit.as_deref())
+                    .await,
+            ),
+            ApiRequest::MarkSuperseded(it, is_set) => {
+                described(writer.mark_superseded(&it.name, &it.uid, *is_set).await)
+            }
+            ApiRequest::DeleteClaim(it, version) => {
+                described(writer.delete_claim(&it.name, &it.uid, version).await)
+            }
+            ApiRequest::Orphan(it, successor) => described(writer.orphan(&it.uid, successor).await),
+            ApiRequest::Redirect(it, version, master) => {
+                described(writer.redirect_slice(&it.name, version, master).await)
+            }
+            ApiRequest::DryRun(_, trial) => match Box::pin(writer.dry_run(trial)).await {
                 Ok(verdict) => return Ok(Reply::Admission(trial.key.clone(), verdict)),
-                Err(error) => Err(error),
+                Err(error) => described(Err(error)),
             },
-            Task::DelayStop => {
-                let pod = self.caches.pods.get(self.namespace, name);
-                let pod = pod.and_then(|it| PodFacts::of(&it));
-                if let Some(pod) = pod.filter(|it| it.uid == *uid) {
-                    delay_stop(&pod, self.credentials).await;
-                }
-                Ok(())
-            }
-            Task::Cluster(command) => {
-                self.command_cluster(command).await?;
-                Ok(())
-            }
         };
-        done.map_err(|source| refused(task.name(), name, source))?;
-        Ok(Reply::Rewritten(Deviations::default()))
+        done.map(|()| Reply::Rewritten(Deviations::default()))
     }
 
     /// Writes down at a pod when its files were asked for: kubelets renew the files of a pod that changes.
-    pub(super) async fn renew_files(
-        &self,
-        name: &str,
-        uid: &str,
-        at: Timestamp,
-    ) -> Result<(), Error> {
+    async fn renew_files(&self, name: &str, uid: &str, at: Timestamp) -> Result<(), Error> {
         let annotations = json!({ "annotations": { (label::FILES_REQUESTED): at.to_string() } });
         let marked = self.writer().mark_pod(name, uid, annotations).await;
         marked.map_err(|source| refused("RenewFiles", name, source))
     }
 
     /// Annotates a slice with the version of the emptied one, which this plan may just have written.
-    pub(super) async fn refresh_slice(&self, name: &str, emptied: &str) -> Result<(), Error> {
+    async fn refresh_slice(&self, name: &str, emptied: &str) -> Result<(), Error> {
         let emptied = self.caches.slices.get(self.namespace, emptied);
         let version = emptied.and_then(|slice| slice.resource_version());
         let id = ObjectId {

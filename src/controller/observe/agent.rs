@@ -145,8 +145,9 @@ pub(crate) async fn prepare_switchover(master: SocketAddr, credentials: &Credent
 }
 
 /// Keeps a terminating master serving for a few more seconds. If the request fails, the pod restarts without a replica.
-pub(crate) async fn delay_stop(pod: &PodFacts, credentials: Option<&Credentials>) {
-    let answer = ask(pod, credentials, "/delay-stop", |_| Some(())).await;
+pub(crate) async fn delay_stop(master: SocketAddr, credentials: &Credentials, uses_tls: bool) {
+    let agent = SocketAddr::new(master.ip(), AGENT_PORT);
+    let answer = get(agent, "/delay-stop", credentials, uses_tls).await;
     tracing::debug!(?answer, "asked the master's agent to delay its stop");
 }
 

@@ -4,7 +4,7 @@
 
 use duke_core::settings::HOSTNAMES;
 
-use super::step::{Action, cluster::Verb, maintenance::Task};
+use super::step::{Action, ApiRequest, DukeCommand, ServerCommand, Verb};
 use crate::{
     api::names::Names,
     kubernetes::kind::{Kind, ObjectId},
@@ -106,46 +106,55 @@ impl Change {
     /// The class of an action. Debug builds check every planned step against the mode.
     pub(crate) fn of(action: &Action, names: &Names) -> Self {
         match action {
-            Action::Apply(object) if workloads(names).contains(&object.id()) => Self::Workloads,
-            Action::Adopt { .. }
-            | Action::Apply(_)
-            | Action::Create(_)
-            | Action::DeleteObject { .. }
-            | Action::LabelPod { .. }
-            | Action::RefreshSlice { .. }
-            | Action::RenewFiles { .. } => Self::Objects,
-            Action::DeletePod { .. } => Self::PodRemoval,
-            Action::Maintain(maintenance) => match maintenance.task {
-                Task::ExpandClaim(_) | Task::GrowClaim(_) => Self::Volumes,
-                Task::RecordMemory(_) | Task::MarkSuperseded(_) | Task::Redirect(..) => {
-                    Self::Objects
+            Action::Api(request) => match request {
+                ApiRequest::Apply(object) if workloads(names).contains(&object.id()) => {
+                    Self::Workloads
                 }
-                Task::Cluster(ref it) if matches!(it.verb, Verb::TakeOver { .. }) => Self::Master,
-                Task::Cluster(_) => Self::Membership,
-                Task::MarkPod(_)
-                | Task::ResizePod(_)
-                | Task::FinishResize(_)
-                | Task::DeleteClaim(_)
-                | Task::DelayStop
-                | Task::DryRun(_)
-                | Task::Orphan(_) => Self::RollingUpdate,
+                ApiRequest::Adopt { .. }
+                | ApiRequest::Apply(_)
+                | ApiRequest::Create(_)
+                | ApiRequest::DeleteObject { .. }
+                | ApiRequest::LabelPod { .. }
+                | ApiRequest::MarkSuperseded(..)
+                | ApiRequest::RecordMemory(..)
+                | ApiRequest::Redirect(..)
+                | ApiRequest::RefreshSlice { .. }
+                | ApiRequest::RenewFiles { .. } => Self::Objects,
+                ApiRequest::DeletePod { .. } => Self::PodRemoval,
+                ApiRequest::ExpandClaim(..) | ApiRequest::GrowClaim(..) => Self::Volumes,
+                ApiRequest::DeleteClaim(..)
+                | ApiRequest::DryRun(..)
+                | ApiRequest::FinishResize(..)
+                | ApiRequest::MarkPod(..)
+                | ApiRequest::Orphan(..)
+                | ApiRequest::ResizePod(..) => Self::RollingUpdate,
+                ApiRequest::RecordSeed { .. } => Self::Master,
             },
-            Action::SetDuke { option, .. } if option == HOSTNAMES => Self::Membership,
-            Action::DeleteUser { .. }
-            | Action::SetClientAccess { .. }
-            | Action::SetDuke { .. }
-            | Action::SetNode { .. }
-            | Action::SetUser { .. }
-            | Action::TellPasswords { .. } => Self::Settings,
-            Action::SetTls { .. } => Self::Tls,
-            Action::TellExternal { .. } | Action::TellNodes { .. } | Action::TellRoster { .. } => {
-                Self::Membership
-            }
-            Action::FailOver { .. }
-            | Action::Promote { .. }
-            | Action::RecordSeed { .. }
-            | Action::Replicate { .. }
-            | Action::SeedDuke { .. } => Self::Master,
+            Action::Server(_, command) => match command {
+                ServerCommand::Cluster {
+                    verb: Verb::TakeOver { .. },
+                    ..
+                }
+                | ServerCommand::Promote { .. }
+                | ServerCommand::Replicate { .. } => Self::Master,
+                ServerCommand::Cluster { .. } => Self::Membership,
+                ServerCommand::DelayStop { .. } => Self::RollingUpdate,
+                ServerCommand::DeleteUser { .. }
+                | ServerCommand::SetClientAccess { .. }
+                | ServerCommand::SetNode { .. }
+                | ServerCommand::SetUser { .. }
+                | ServerCommand::TellPasswords { .. } => Self::Settings,
+                ServerCommand::SetTls { .. } => Self::Tls,
+            },
+            Action::Duke(_, command) => match command {
+                DukeCommand::SetDuke { option, .. } if option != HOSTNAMES => Self::Settings,
+                DukeCommand::AssignSlots(_)
+                | DukeCommand::SetDuke { .. }
+                | DukeCommand::TellExternal { .. }
+                | DukeCommand::TellNodes { .. }
+                | DukeCommand::TellRoster { .. } => Self::Membership,
+                DukeCommand::FailOver { .. } | DukeCommand::SeedDuke { .. } => Self::Master,
+            },
         }
     }
 }

@@ -9,8 +9,8 @@ use std::{collections::BTreeSet, time::Instant};
 use super::{
     Requirements,
     step::{
-        Action, Cause, Step,
-        maintenance::{GROW_CLAIM, RESIZE_POD},
+        Action, ApiRequest, Cause, Step,
+        api::{GROW_CLAIM, RESIZE_POD},
     },
 };
 use crate::{
@@ -113,23 +113,23 @@ fn change(wanted: Object, seen: &Observation, memory: &mut Memory) -> Option<Ste
     let id = wanted.id();
     if let Some(live) = seen.live.get(&id) {
         let (cause, why) = difference(&wanted, live, memory, seen.at)?;
-        let apply = Action::Apply(Box::new(wanted.over(live)));
+        let apply = Action::Api(ApiRequest::Apply(Box::new(wanted.over(live))));
         return Some(Step::new(apply, format!("{id} {why}")).caused_by(cause));
     }
     let Some(lost) = seen.lost.get(&id) else {
         return Some(Step::new(
-            Action::Create(Box::new(wanted)),
+            Action::Api(ApiRequest::Create(Box::new(wanted))),
             format!("{id} is missing"),
         ));
     };
     if lost.meta().deletion_timestamp.is_some() {
         return None;
     }
-    let adopt = Action::Adopt {
+    let adopt = Action::Api(ApiRequest::Adopt {
         object: Box::new(wanted),
         uid: lost.meta().uid.clone().unwrap_or_default(),
         resource_version: lost.resource_version().to_owned(),
-    };
+    });
     Some(Step::new(
         adopt,
         format!("{id} has this Pipeline's labels, but no owner"),
@@ -307,11 +307,11 @@ pub fn surplus(
         .filter(|(id, live)| id.kind != Kind::Secret || may_go(id, live))
         .filter(|(id, _)| !legacy::is_master_service(id, &requirements.names))
         .map(|(id, live)| {
-            let action = Action::DeleteObject {
+            let action = Action::Api(ApiRequest::DeleteObject {
                 id: id.clone(),
                 uid: live.meta().uid.clone().unwrap_or_default(),
                 resource_version: live.resource_version().to_owned(),
-            };
+            });
             Step::new(action, format!("{id} is no longer needed"))
         })
         .collect()
@@ -380,8 +380,9 @@ mod tests {
         };
         let told = |from, to| {
             let (cause, why) = what_changes(&set(to), &set(from));
-            let event =
-                event::of_step(&Step::new(Action::Apply(Box::new(set(to))), why).caused_by(cause))?;
+            let event = event::of_step(
+                &Step::new(Action::Api(ApiRequest::Apply(Box::new(set(to)))), why).caused_by(cause),
+            )?;
             Some(format!("{}: {}", event.reason, event.note?))
         };
         assert_eq!(told(5, 4).unwrap(), "Scaling: is scaled from 5 to 4 pods");

@@ -18,7 +18,7 @@ use super::{
     mode::Change,
     pods::{disruption::CAUSED_BY_PODS, retained, roll, storage},
     situation::Situation,
-    step::{Step, maintenance::Task},
+    step::{Action, ApiRequest, ServerCommand, Step, Target},
 };
 use crate::{
     api::{ConditionType, Pipeline, Reason, Verdict, condition, label::ROLE_MASTER},
@@ -150,9 +150,12 @@ pub(super) fn delay_stop(now: &Situation<'_>) -> Option<Step> {
     let is_recent = time_left(now, pod)? + DUKE_PATIENCE > pod.facts.grace_period;
     let has_duke = is_recent || !now.seen.dukes.is_empty();
     let may_come = has_duke && (!lacks_room(now) || now.seen.one_pod.host == Host::Draining);
-    let PodFacts { name, uid, .. } = &pod.facts;
-    let why = format!("{name} serves until a replica is in sync");
-    (may_come && now.may(Change::RollingUpdate)).then(|| Task::DelayStop.step(name, uid, why))
+    let why = format!("{} serves until a replica is in sync", pod.facts.name);
+    let command = ServerCommand::DelayStop {
+        uses_tls: pod.facts.is_probed_by_tls,
+    };
+    let action = Action::Server(pod.address()?, command);
+    (may_come && now.may(Change::RollingUpdate)).then(|| Step::new(action, why))
 }
 
 fn stage(now: &Situation<'_>) -> Option<Stage> {
@@ -305,9 +308,11 @@ pub(super) fn release_volume(now: &Situation<'_>) -> Option<Step> {
     let mut recorded = status.data_nodes.iter();
     let has_joined = recorded.any(|it| it.claim.as_ref() == Some(&claim.uid));
     let why = format!("{} belonged to the borrowed replica", claim.name);
-    let task = Task::DeleteClaim(claim.volume.resource_version.clone());
-    (has_joined || claim.superseded || !claim.inherited)
-        .then(|| task.step(&claim.name, &claim.uid, why))
+    let request = ApiRequest::DeleteClaim(
+        Target::new(&claim.name, &claim.uid),
+        claim.volume.resource_version.clone(),
+    );
+    (has_joined || claim.superseded || !claim.inherited).then(|| request.step(why))
 }
 
 fn keeps_volume(now: &Situation<'_>) -> bool {

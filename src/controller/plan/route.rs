@@ -7,7 +7,7 @@ use super::{
     master::{redirect, roles},
     situation::{Situation, positive},
     status,
-    step::{Action, Step},
+    step::{Action, ApiRequest, Step},
 };
 use crate::{
     api::{PipelineStatus, label::ROLE_MASTER},
@@ -79,7 +79,7 @@ pub(crate) fn plan(
         |pod| now.most_find(pod, |node| node.up),
     );
     let labels = roles::label(now).into_iter().filter_map(|step| {
-        let Action::LabelPod { uid, role, .. } = step.action else {
+        let Action::Api(ApiRequest::LabelPod { uid, role, .. }) = step.action else {
             return None;
         };
         let pod = seen.data.iter().find(|pod| pod.facts.uid == uid)?;

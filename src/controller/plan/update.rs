@@ -22,7 +22,7 @@ use super::{
     },
     selection::Selection,
     situation::Situation,
-    step::{Action, Step},
+    step::{Action, ApiRequest, Step},
 };
 use crate::{
     api::Reason,
@@ -202,7 +202,7 @@ pub(super) fn reschedule_duke(
         return Vec::new();
     };
     let (mut steps, mut hold) = (Vec::new(), None);
-    if let Action::DeletePod { name, uid, .. } = &eviction.action
+    if let Action::Api(ApiRequest::DeletePod { name, uid, .. }) = &eviction.action
         && let Some(mut trial) = now
             .deployment()
             .and_then(|it| successor::of_dukes(now, it, uid.clone()))

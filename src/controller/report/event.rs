@@ -13,7 +13,7 @@ use crate::{
     },
     controller::plan::{
         answer::OrderAnswer,
-        step::{Action, Cause, Step},
+        step::{Action, ApiRequest, Cause, DukeCommand, ServerCommand, Step},
     },
     render::hash,
 };
@@ -38,37 +38,24 @@ pub fn of_step(step: &Step) -> Option<Event> {
         scaling,
     ] = OF_STEPS;
     let reason = match &step.action {
-        Action::Adopt { .. } => adopted,
-        Action::Apply(_) if step.cause == Cause::Drift => put_back,
-        Action::Apply(_) if step.cause == Cause::Restart => restarting,
-        Action::Apply(_) if step.cause == Cause::Scaling => scaling,
-        Action::DeleteObject { .. } => deleted_object,
-        Action::DeleteUser { .. } => deleted_user,
-        Action::Maintain(maintenance) => maintenance.task.event()?,
-        Action::DeletePod { .. } => replaced_pod,
+        Action::Api(ApiRequest::Adopt { .. }) => adopted,
+        Action::Api(ApiRequest::Apply(_)) if step.cause == Cause::Drift => put_back,
+        Action::Api(ApiRequest::Apply(_)) if step.cause == Cause::Restart => restarting,
+        Action::Api(ApiRequest::Apply(_)) if step.cause == Cause::Scaling => scaling,
+        Action::Api(
+            ApiRequest::DeleteObject { .. } | ApiRequest::DeleteClaim(..) | ApiRequest::Orphan(..),
+        ) => deleted_object,
+        Action::Server(_, ServerCommand::DeleteUser { .. }) => deleted_user,
+        Action::Api(ApiRequest::FinishResize(..)) => "ResizedPod",
+        Action::Api(ApiRequest::ExpandClaim(..) | ApiRequest::GrowClaim(..)) => "ExpandingVolume",
+        Action::Api(ApiRequest::DeletePod { .. }) => replaced_pod,
         // What came of it is told when it is so: the master has changed.
-        Action::FailOver { .. } => moving_master,
-        Action::RecordSeed { .. } if step.cause == Cause::DataLoss => {
+        Action::Duke(_, DukeCommand::FailOver { .. }) => moving_master,
+        Action::Api(ApiRequest::RecordSeed { .. }) if step.cause == Cause::DataLoss => {
             return Some(event(EventType::Warning, "DataLost", &step.why));
         }
-        Action::RecordSeed { .. } => chose_master,
-        Action::Apply(_)
-        | Action::Create(_)
-        | Action::LabelPod { .. }
-        | Action::Promote { .. }
-        | Action::RefreshSlice { .. }
-        | Action::RenewFiles { .. }
-        | Action::Replicate { .. }
-        | Action::SeedDuke { .. }
-        | Action::SetClientAccess { .. }
-        | Action::SetDuke { .. }
-        | Action::SetNode { .. }
-        | Action::SetTls { .. }
-        | Action::SetUser { .. }
-        | Action::TellExternal { .. }
-        | Action::TellNodes { .. }
-        | Action::TellPasswords { .. }
-        | Action::TellRoster { .. } => return None,
+        Action::Api(ApiRequest::RecordSeed { .. }) => chose_master,
+        Action::Api(_) | Action::Server(..) | Action::Duke(..) => return None,
     };
     Some(event(EventType::Normal, reason, &step.why))
 }
@@ -422,11 +409,7 @@ mod tests {
         let duke = "10.0.1.1:26379".parse().unwrap();
         let from = "10.0.0.1:6379".parse().unwrap();
         let step = Step::new(
-            Action::FailOver {
-                duke,
-                from,
-                to: None,
-            },
+            Action::Duke(duke, DukeCommand::FailOver { from, to: None }),
             "p-0 has to go",
         );
         assert_eq!(of_step(&step).unwrap().reason, "MovingMaster");

@@ -92,15 +92,15 @@ async fn a_switch_waits_for_no_object_that_is_still_to_be_written() {
 #[tokio::test]
 async fn no_pod_is_taken_and_no_seeding_begun_after_a_switch_that_the_plan_did_not_know_of() {
     let api = cluster(&json!({}));
-    let deletion = Action::DeletePod {
+    let deletion = Action::Api(ApiRequest::DeletePod {
         name: "pipeline-oolong-1".to_owned(),
         uid: "one".to_owned(),
         removal: Removal::Eviction,
-    };
-    let seeding = Action::RecordSeed {
+    });
+    let seeding = Action::Api(ApiRequest::RecordSeed {
         status: Box::default(),
         resource_version: "1".to_owned(),
-    };
+    });
     let context = operator(&api);
     let executor = executor(&context);
     *executor.switched.lock().unwrap() = Some(Instant::now());

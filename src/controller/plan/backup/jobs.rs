@@ -21,7 +21,7 @@ use crate::{
         plan::{
             objects::Changes,
             situation::Situation,
-            step::{Action, Step},
+            step::{Action, ApiRequest, Step},
         },
     },
     kubernetes::kind::{Kind, Object, ObjectId},
@@ -228,11 +228,11 @@ impl<'a> Backups<'a> {
             name: job.name.clone(),
         };
         let why = format!("{id} is failing with outdated settings");
-        let action = Action::DeleteObject {
+        let action = Action::Api(ApiRequest::DeleteObject {
             id,
             uid: job.uid.clone(),
             resource_version: job.resource_version.clone(),
-        };
+        });
         Some(Step::new(action, why))
     }
 
@@ -300,7 +300,10 @@ impl<'a> Backups<'a> {
         let suffix = hash::digest(state.as_bytes());
         let mut job = render::backup::job(cron_job);
         job.metadata.name = Some(format!("{}-{suffix:.8}", self.id.name));
-        Step::new(Action::Create(Box::new(hash::stamp(job).into())), why)
+        Step::new(
+            Action::Api(ApiRequest::Create(Box::new(hash::stamp(job).into()))),
+            why,
+        )
     }
 }
 

@@ -25,7 +25,7 @@ use crate::{
     controller::plan::{
         mode::Change,
         situation::Situation,
-        step::{Action, Step},
+        step::{Action, DukeCommand, Step},
     },
     render::{
         announcement,
@@ -236,11 +236,13 @@ fn duke_steps(now: &Situation<'_>, announced: Option<&DiscoveryStatus>) -> Vec<S
         now.may(Change::Membership) && known.is_some_and(|it| *it != value)
     });
     let steps = outdated.filter_map(|(pod, _)| {
-        let action = Action::SetDuke {
-            duke: pod.address()?,
-            option: HOSTNAMES.to_owned(),
-            value: value.clone(),
-        };
+        let action = Action::Duke(
+            pod.address()?,
+            DukeCommand::SetDuke {
+                option: HOSTNAMES.to_owned(),
+                value: value.clone(),
+            },
+        );
         let why = format!("{} has outdated hostnames", pod.facts.name);
         Some(Step::new(action, why))
     });

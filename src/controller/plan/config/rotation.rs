@@ -22,7 +22,7 @@ use crate::{
         plan::{
             answer::OrderAnswer,
             situation::Situation,
-            step::{Action, Step},
+            step::{Action, ServerCommand, Step},
         },
     },
     redis_client::node::{MASTER_PASSWORD, NodeReport},
@@ -157,7 +157,10 @@ pub fn steps(now: &Situation<'_>) -> Vec<Step> {
         let node = pod.address().filter(|_| differs)?;
         let passwords = Box::new(passwords.clone());
         let why = format!("{} has outdated internal passwords", pod.facts.name);
-        Some(Step::new(Action::TellPasswords { node, passwords }, why))
+        Some(Step::new(
+            Action::Server(node, ServerCommand::TellPasswords { passwords }),
+            why,
+        ))
     });
     told.collect()
 }

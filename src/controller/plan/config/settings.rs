@@ -16,7 +16,7 @@ use crate::{
         observe::DataPod,
         plan::{
             situation::Situation,
-            step::{Action, Step},
+            step::{Action, DukeCommand, ServerCommand, Step},
         },
     },
     redis_client::{duke::DukeReport, node::NodeReport},
@@ -86,12 +86,14 @@ pub(crate) fn last_attempt<'a>(
 pub(crate) fn set(pod: &DataPod, directive: &str, value: String) -> Option<Step> {
     let report = pod.answer.given();
     let report = report.filter(|report| pod.facts.is_living() && !report.loading)?;
-    let action = Action::SetNode {
-        node: pod.address()?,
-        run_id: report.run_id.clone(),
-        directive: directive.to_owned(),
-        value,
-    };
+    let action = Action::Server(
+        pod.address()?,
+        ServerCommand::SetNode {
+            run_id: report.run_id.clone(),
+            directive: directive.to_owned(),
+            value,
+        },
+    );
     let why = format!("{} has an outdated value for {directive}", pod.facts.name);
     Some(Step::new(action, why))
 }
@@ -105,11 +107,7 @@ fn tell_dukes(now: &Situation<'_>, wanted: &BTreeMap<String, String>) -> Vec<Ste
         let Some(duke) = pod.address() else { continue };
         for (option, value) in differing(wanted, report) {
             let why = format!("{} has an outdated value for {option}", pod.facts.name);
-            let action = Action::SetDuke {
-                duke,
-                option,
-                value,
-            };
+            let action = Action::Duke(duke, DukeCommand::SetDuke { option, value });
             steps.push(Step::new(action, why));
         }
     }

@@ -20,7 +20,7 @@ use crate::{
         plan::{
             mode::Change,
             situation::Situation,
-            step::{Action, Step},
+            step::{Action, DukeCommand, Step},
         },
     },
     kubernetes::kind::Kind,
@@ -118,11 +118,7 @@ impl Synchronous {
                     let (option, value) = ((*option).to_owned(), value.clone());
                     let why = format!("{} has an outdated value for {option}", pod.facts.name);
                     steps.push(Step::new(
-                        Action::SetDuke {
-                            duke,
-                            option,
-                            value,
-                        },
+                        Action::Duke(duke, DukeCommand::SetDuke { option, value }),
                         why,
                     ));
                 }

@@ -42,7 +42,7 @@ use crate::{
             mode::Change,
             shard,
             situation::Situation,
-            step::{Action, Step},
+            step::{Action, ServerCommand, Step},
         },
     },
     redis_client::node::{NOWHERE, NodeReport, Role},
@@ -420,12 +420,14 @@ fn point(pod: &DataPod, report: &NodeReport, master: SocketAddr) -> Option<Step>
     if report.loading || (has_port && report.follows(master.ip())) {
         return None;
     }
-    let action = Action::Replicate {
-        node: pod.address()?,
-        run_id: report.run_id.clone(),
-        master,
-        demotes: report.role == Role::Master,
-    };
+    let action = Action::Server(
+        pod.address()?,
+        ServerCommand::Replicate {
+            run_id: report.run_id.clone(),
+            master,
+            demotes: report.role == Role::Master,
+        },
+    );
     Some(Step::new(
         action,
         format!("{} must replicate from {master}", pod.facts.name),

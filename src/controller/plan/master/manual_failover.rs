@@ -8,7 +8,10 @@ use crate::{
     api::label,
     controller::{
         memory::Memory,
-        plan::{situation::Situation, step::Action},
+        plan::{
+            situation::Situation,
+            step::{Action, ServerCommand},
+        },
     },
 };
 
@@ -32,7 +35,7 @@ pub(crate) fn seed(now: &Situation<'_>, memory: &mut Memory, order: &Order<'_>) 
     let last = now.seen.status.last_master.as_ref();
     if let Seeding::Steps(steps) = &seeding {
         let promoted = steps.iter().find_map(|step| {
-            let Action::Promote { node, .. } = &step.action else {
+            let Action::Server(node, ServerCommand::Promote { .. }) = &step.action else {
                 return None;
             };
             let pod = now.seen.data_at(node.ip())?;

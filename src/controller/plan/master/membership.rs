@@ -16,7 +16,7 @@ use crate::{
         observe::DukePod,
         plan::{
             situation::{Situation, majority},
-            step::{Action, Step},
+            step::{Action, DukeCommand, Step},
         },
     },
     redis_client::duke::{DukeReport, Member, Roster, Version},
@@ -79,10 +79,12 @@ impl Membership {
             }
             let (name, number) = (&pod.facts.name, roster.number);
             let why = format!("{name} lacks version {number} of the Duke membership list");
-            let told = Action::TellRoster {
-                duke: pod.address()?,
-                roster: roster.clone(),
-            };
+            let told = Action::Duke(
+                pod.address()?,
+                DukeCommand::TellRoster {
+                    roster: roster.clone(),
+                },
+            );
             Some(Step::new(told, why))
         };
         now.answering().filter_map(step).collect()
@@ -148,11 +150,13 @@ impl Membership {
         let step = |(pod, _): (&DukePod, &DukeReport)| {
             let (name, count) = (&pod.facts.name, self.nodes.len());
             let why = format!("{name} lacks the current list of {count} data pods");
-            let action = Action::TellNodes {
-                duke: pod.address()?,
-                version,
-                nodes: self.nodes.iter().copied().collect(),
-            };
+            let action = Action::Duke(
+                pod.address()?,
+                DukeCommand::TellNodes {
+                    version,
+                    nodes: self.nodes.iter().copied().collect(),
+                },
+            );
             Some(Step::new(action, why))
         };
         lacking.filter_map(step).collect()

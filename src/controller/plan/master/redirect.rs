@@ -13,7 +13,7 @@ use super::roles;
 use crate::{
     controller::plan::{
         situation::{Situation, positive},
-        step::{Step, maintenance::Task},
+        step::{ApiRequest, Step, Target},
     },
     render::service::slice::provisional,
 };
@@ -45,9 +45,10 @@ pub(crate) fn steps(now: &Situation<'_>) -> Vec<Step> {
         let mut pods = now.seen.data.iter().filter(|it| it.facts.is_among(&listed));
         let lost = pods.find(|pod| now.how_many_find(pod, |node| !node.up) > 0)?;
         let endpoint = provisional(&slice.namespace()?, slice, &master)?;
-        let task = Task::Redirect(slice.resource_version()?, Box::new(endpoint));
+        let target = Target::new(&slice.name_any(), &slice.uid()?);
+        let request = ApiRequest::Redirect(target, slice.resource_version()?, Box::new(endpoint));
         let why = format!("{} is lost, and {} is master", lost.facts.name, master.pod);
-        Some(task.step(&slice.name_any(), &slice.uid()?, why))
+        Some(request.step(why))
     };
     let slices = now.seen.master_slices.iter();
     slices.filter_map(|it| redirect(it)).collect()

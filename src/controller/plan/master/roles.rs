@@ -19,7 +19,7 @@ use crate::{
         plan::{
             shard,
             situation::Situation,
-            step::{Action, Step},
+            step::{Action, ApiRequest, Step},
         },
     },
     kubernetes::kind::{Kind, ObjectId},
@@ -361,11 +361,11 @@ fn is_back_unseen(now: &Situation<'_>, pod: &DataPod) -> bool {
 }
 
 fn step(facts: &PodFacts, role: Option<&'static str>, why: String) -> Step {
-    let action = Action::LabelPod {
+    let action = Action::Api(ApiRequest::LabelPod {
         name: facts.name.clone(),
         uid: facts.uid.clone(),
         role,
         deposes: facts.role.as_deref() == Some(ROLE_MASTER),
-    };
+    });
     Step::new(action, why)
 }

@@ -30,7 +30,7 @@ use crate::{
         plan::{
             one_pod,
             situation::{self, Situation, positive},
-            step::{Action, Cause, Step},
+            step::{Action, ApiRequest, Cause, DukeCommand, ServerCommand, Step},
         },
     },
     redis_client::{
@@ -287,7 +287,7 @@ impl Chosen<'_> {
             offset: report.offset,
             may_be_linked: self.by_order || absence::has_dead_link(now, report),
         };
-        Some(Action::Promote { node, expected })
+        Some(Action::Server(node, ServerCommand::Promote { expected }))
     }
 }
 
@@ -318,10 +318,10 @@ fn steps(
             epoch,
         };
         let status = Box::new(recorded(now, chosen, &seed));
-        let action = Action::RecordSeed {
+        let action = Action::Api(ApiRequest::RecordSeed {
             status,
             resource_version,
-        };
+        });
         let lost = chosen.lost.map(|lost| format!("{IS_LOST}{lost}"));
         let lost = lost.unwrap_or_default();
         let cause = chosen.lost.map_or(Cause::Routine, |_| Cause::DataLoss);
@@ -353,12 +353,14 @@ fn steps(
     for (pod, _) in now.answering().filter(|(pod, _)| !pod.facts.terminating) {
         if let Some(duke) = pod.address().filter(|_| !membership.members.is_empty()) {
             let why = format!("bootstrapping {} with {name} as master", pod.facts.name);
-            let action = Action::SeedDuke {
+            let action = Action::Duke(
                 duke,
-                seed,
-                quorum: membership.quorum,
-                members: membership.members.clone(),
-            };
+                DukeCommand::SeedDuke {
+                    seed,
+                    quorum: membership.quorum,
+                    members: membership.members.clone(),
+                },
+            );
             steps.push(Step::new(action, why));
         }
     }

@@ -27,7 +27,7 @@ use crate::{
                 },
             },
             situation::Situation,
-            step::{Action, Step},
+            step::{Action, ApiRequest, Step},
         },
     },
 };
@@ -69,7 +69,10 @@ impl Switchover {
             return false;
         };
         let has_asked = memory.switchover.as_ref().is_some_and(|known| known.asked);
-        let removes = matches!(action, Action::DeletePod { .. } | Action::Maintain(_));
+        let removes = matches!(
+            action,
+            Action::Api(ApiRequest::DeletePod { .. } | ApiRequest::DeleteClaim(..))
+        );
         matches!(self, Self::Step(_)) || (has_asked && removes)
     }
 

@@ -14,7 +14,7 @@ use crate::{
         config::{hostnames::delay::delayed, settings::encryption},
         mode::Change,
         situation::Situation,
-        step::{Action, Step},
+        step::{Action, DukeCommand, Step},
     },
     kubernetes::kind::{Kind, ObjectId},
     render::{
@@ -61,10 +61,12 @@ pub(crate) fn steps(now: &Situation<'_>) -> Vec<Step> {
         now.may(Change::Membership) && known.is_some_and(|known| *known != addresses)
     });
     let steps = outdated.filter_map(|(pod, _)| {
-        let action = Action::TellExternal {
-            duke: pod.address()?,
-            addresses: addresses.clone(),
-        };
+        let action = Action::Duke(
+            pod.address()?,
+            DukeCommand::TellExternal {
+                addresses: addresses.clone(),
+            },
+        );
         let why = format!("{} has outdated external addresses", pod.facts.name);
         Some(Step::new(action, why))
     });

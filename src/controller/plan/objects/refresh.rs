@@ -12,7 +12,7 @@ use crate::{
     api::label::REFRESHED_AFTER,
     controller::{
         observe::{Observation, has_master_port},
-        plan::step::{Action, Step},
+        plan::step::{Action, ApiRequest, Step},
     },
     kubernetes::kind::Object,
 };
@@ -32,7 +32,7 @@ pub(super) fn steps(wanted: &Object, seen: &Observation) -> Vec<Step> {
         .map(|slice| {
             let (name, emptied) = (slice.name_any(), ours.name_any());
             let why = format!("EndpointSlice/{name} takes over the master from {emptied}");
-            Step::new(Action::RefreshSlice { name, emptied }, why)
+            Step::new(Action::Api(ApiRequest::RefreshSlice { name, emptied }), why)
         })
         .collect()
 }

@@ -21,12 +21,12 @@ use crate::{
             config::{rotation, settings::encryption},
             master::follow::standby,
             situation::Situation,
-            step::{Action, Step},
+            step::{Action, ApiRequest, Step},
         },
     },
     kubernetes::kind::{Kind, Object},
-    render,
     render::{
+        self,
         one_pod::{self, Stage},
         shard::PLACEHOLDER,
     },
@@ -155,11 +155,11 @@ fn changes_announcement(now: &Situation<'_>, changes: &Changes) -> bool {
 }
 
 fn request(pod: &PodFacts, at: Timestamp) -> Step {
-    let action = Action::RenewFiles {
+    let action = Action::Api(ApiRequest::RenewFiles {
         name: pod.name.clone(),
         uid: pod.uid.clone(),
         at,
-    };
+    });
     let why = format!("{} mounts a file that has changed", pod.name);
     Step::new(action, why)
 }

@@ -103,8 +103,7 @@ pub fn may_lose(now: &Situation<'_>, pod: &DataPod) -> Result<(), String> {
 ///
 /// Somebody who drains a node may take another pod at the same moment: the budget lets one of us wait. That is not
 /// asked where nobody else can take one: while the budget is closed, and while this pod is not ready, which uses it up.
-#[must_use]
-pub fn removal(now: &Situation<'_>, pod: &DataPod) -> Removal {
+pub(crate) fn removal(now: &Situation<'_>, pod: &DataPod) -> Removal {
     if !is_alone(now) && pod.facts.ready && may_be_evicted(now).is_ok() {
         return Removal::Eviction;
     }

@@ -21,7 +21,7 @@ use crate::{
         observe::{DataPod, MainContainer, ResizeFacts},
         plan::{
             situation::{Situation, current_revision},
-            step::{Step, maintenance::Task},
+            step::{ApiRequest, Step, Target},
         },
     },
     kubernetes::{
@@ -121,7 +121,13 @@ pub(crate) fn marks(now: &Situation<'_>, wanted: &StatefulSet) -> Vec<Step> {
     let pods = now.seen.data.iter();
     pods.filter(|pod| is_resizable(now, pod) && !is_marked(pod))
         .filter(|pod| current_revision(live) == Some(pod.facts.revision.as_str()))
-        .map(|pod| step(pod, Task::MarkPod(mark.clone()), "can be resized in place"))
+        .map(|pod| {
+            step(
+                pod,
+                |it| ApiRequest::MarkPod(it, mark.clone()),
+                "can be resized in place",
+            )
+        })
         .collect()
 }
 
@@ -137,7 +143,7 @@ pub(crate) fn next(now: &Situation<'_>, memory: &Memory) -> Option<Result<Step, 
     Some(if !resize.requested.includes(&target) {
         request(now, pod, target, memory)
     } else if resize.actual.includes(&target) {
-        let finish = Task::FinishResize(revision.to_owned());
+        let finish = |it| ApiRequest::FinishResize(it, revision.to_owned());
         Ok(step(pod, finish, "was resized in place"))
     } else if is_stuck(now, resize) {
         Ok(give_up(now, pod))
@@ -159,7 +165,11 @@ fn request(
             return Err(format!("{name} must apply maxmemory before it is resized"));
         }
     }
-    let resize = step(pod, Task::ResizePod(target), "is being resized in place");
+    let resize = step(
+        pod,
+        |it| ApiRequest::ResizePod(it, target),
+        "is being resized in place",
+    );
     let is_refused = resize.action.request().is_some_and(|(target, content)| {
         let refusal = memory.refusals.get(&target);
         refusal.is_some_and(|it| it.content == content && it.failures >= ATTEMPTS)
@@ -181,12 +191,12 @@ fn give_up(now: &Situation<'_>, pod: &DataPod) -> Step {
     let why = "cannot be resized in place and will be replaced";
     step(
         pod,
-        Task::MarkPod(mark.unwrap_or_else(|| FAILED.to_owned())),
+        |it| ApiRequest::MarkPod(it, mark.unwrap_or_else(|| FAILED.to_owned())),
         why,
     )
 }
 
-fn step(pod: &DataPod, task: Task, why: &str) -> Step {
+fn step(pod: &DataPod, request: impl FnOnce(Target) -> ApiRequest, why: &str) -> Step {
     let name = &pod.facts.name;
-    task.step(name, &pod.facts.uid, format!("{name} {why}"))
+    request(Target::new(name, &pod.facts.uid)).step(format!("{name} {why}"))
 }

@@ -10,7 +10,7 @@ use crate::{
         observe::{ClaimFacts, DataPod},
         plan::{
             situation::Situation,
-            step::{Step, maintenance::Task},
+            step::{ApiRequest, Step, Target},
         },
     },
     redis_client::node::Role,
@@ -126,7 +126,9 @@ pub(crate) fn marks(now: &Situation<'_>) -> Vec<Step> {
             (is_used && claim.superseded, "is in use again")
         };
         let why = || format!("{} {why}", claim.name);
-        is_due.then(|| Task::MarkSuperseded(is_left).step(&claim.name, &claim.uid, why()))
+        is_due.then(|| {
+            ApiRequest::MarkSuperseded(Target::new(&claim.name, &claim.uid), is_left).step(why())
+        })
     };
     claims(now).filter_map(mark).collect()
 }

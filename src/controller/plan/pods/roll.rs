@@ -24,7 +24,7 @@ use crate::{
             mode::Change,
             shard,
             situation::{Situation, current_revision},
-            step::{Action, Step, maintenance::Task},
+            step::{Action, ApiRequest, Step, Target},
         },
     },
 };
@@ -69,11 +69,11 @@ impl Roll {
         let Self::Step(step) = self else {
             return None;
         };
-        if let Action::Maintain(claim) = &step.action {
+        if let Action::Api(ApiRequest::DeleteClaim(claim, _)) = &step.action {
             let mut pods = now.seen.data.iter();
             return pods.find(|pod| pod.facts.claim.as_ref() == Some(&claim.name));
         }
-        let Action::DeletePod { uid, .. } = &step.action else {
+        let Action::Api(ApiRequest::DeletePod { uid, .. }) = &step.action else {
             return None;
         };
         now.seen.data.iter().find(|pod| pod.facts.uid == *uid)
@@ -331,8 +331,11 @@ fn hand_over(now: &Situation<'_>, master: &DataPod, memory: &Memory, why: &str) 
 fn replace(now: &Situation<'_>, pod: &DataPod, revision: &str) -> Roll {
     if let Some(claim) = storage::outdated_claim(now, pod).filter(|claim| !claim.leaving) {
         let why = format!("replacing {}, which does not match the spec", claim.name);
-        let task = Task::DeleteClaim(claim.volume.resource_version.clone());
-        return Roll::Step(task.step(&claim.name, &claim.uid, why));
+        let request = ApiRequest::DeleteClaim(
+            Target::new(&claim.name, &claim.uid),
+            claim.volume.resource_version.clone(),
+        );
+        return Roll::Step(request.step(why));
     }
     let why = match storage::why_replace(now, pod) {
         Some(why) => why,

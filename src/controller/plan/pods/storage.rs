@@ -9,7 +9,7 @@ use crate::{
         observe::{ClaimFacts, DataPod},
         plan::{
             situation::Situation,
-            step::{Step, maintenance::Task},
+            step::{ApiRequest, Step, Target},
         },
     },
 };
@@ -119,7 +119,8 @@ pub(crate) fn expansions(now: &Situation<'_>, is_interim: bool) -> Vec<Step> {
         let (size, volume) = (now.wanted.lifecycle.volume_size.clone()?, &claim.volume);
         let is_due = volume.request < wanted || (volume.request > wanted && volume.error.is_some());
         let why = format!("expanding {} to {size}", claim.name);
-        is_due.then(|| Task::ExpandClaim(size).step(&claim.name, &claim.uid, why))
+        is_due
+            .then(|| ApiRequest::ExpandClaim(Target::new(&claim.name, &claim.uid), size).step(why))
     };
     let target = template::target_class(now, is_interim);
     let stays = |claim: &&ClaimFacts| target.is_none() || claim.volume.class == target;

@@ -19,7 +19,7 @@ use crate::{
         observe::DataPod,
         plan::{
             situation::{Situation, current_revision},
-            step::{Step, maintenance::Task},
+            step::{ApiRequest, Step, Target},
         },
     },
     kubernetes::admission::{Obstacle, Trial, Verdict},
@@ -63,8 +63,8 @@ pub(crate) fn check(
         let (verdict, is_due) = memory.admissions.read(&trial.key, now.seen.at);
         if is_due {
             let why = format!("checking the admission of {subject}");
-            let task = Task::DryRun(Box::new(trial.clone()));
-            steps.push(task.step(&trial.pod.name_any(), "", why));
+            let target = Target::new(&trial.pod.name_any(), "");
+            steps.push(ApiRequest::DryRun(target, Box::new(trial.clone())).step(why));
         }
         verdict
     };

@@ -26,7 +26,7 @@ use crate::{
             mode::Change,
             pods::disruption::removal,
             situation::Situation,
-            step::{Action, Step, cluster::Verb},
+            step::{Action, ApiRequest, DukeCommand, ServerCommand, Step, Verb},
         },
     },
     redis_client::{
@@ -44,16 +44,18 @@ pub(crate) fn adapt(now: &Situation<'_>, memory: &mut Memory, seeding: Seeding) 
     let mut is_fenced = false;
     for step in steps {
         // A server that is master already gets no promotion.
-        if let Action::SeedDuke { seed, .. } = &step.action
+        if let Action::Duke(_, DukeCommand::SeedDuke { seed, .. }) = &step.action
             && !std::mem::replace(&mut is_fenced, true)
             && let Some(master) = now.seen.data_at(seed.master.ip()).and_then(Server::of)
         {
             adapted.extend(fence_replicas(now, master));
             adapted.push(fence_master(now, master, seed.master));
         }
-        let Action::Promote { node, expected } = &step.action else {
+        let Action::Server(node, ServerCommand::Promote { expected }) = &step.action else {
             // A starting shard's master gets its label once it has met the other shards.
-            if !(matches!(step.action, Action::LabelPod { .. }) && is_starting(now)) {
+            if !(matches!(step.action, Action::Api(ApiRequest::LabelPod { .. }))
+                && is_starting(now))
+            {
                 adapted.push(step.clone());
             }
             continue;
@@ -172,7 +174,7 @@ fn fence_replicas(now: &Situation<'_>, chosen: Server<'_>) -> Vec<Step> {
             rivals: Vec::new(),
         };
         let why = format!("the previous Dukes may have been promoting {name}");
-        Some(verb.step(None, name, replica.pod.address()?, why))
+        Some(verb.step(None, replica.pod.address()?, why))
     };
     let replicas = staying(now, chosen).into_iter();
     let others = replicas.filter(|it| it.node.id != chosen.node.id);
@@ -194,7 +196,7 @@ fn fence_master(now: &Situation<'_>, master: Server<'_>, address: SocketAddr) ->
     };
     let name = &master.pod.facts.name;
     let why = format!("the previous Dukes may have been replacing {name}");
-    verb.step(None, name, address, why)
+    verb.step(None, address, why)
 }
 
 fn promotion(
@@ -219,7 +221,7 @@ fn promotion(
         let ids = old(view);
         if !ids.is_empty() {
             let why = format!("{} lists previous servers of this shard", server.pod);
-            steps.push(Verb::Forget(ids).step(Some(&peer.name), &server.pod, server.address, why));
+            steps.push(Verb::Forget(ids).step(Some(&peer.name), server.address, why));
         }
     }
     let mut predecessors = old(chosen.view);
@@ -229,9 +231,9 @@ fn promotion(
         expected,
         predecessors,
     };
-    steps.push(take_over.step(None, name, address, why.to_owned()));
+    steps.push(take_over.step(None, address, why.to_owned()));
     let why = format!("{name} must hold exactly the shard's slots");
-    steps.push(Verb::SettleSlots(shard.slots.clone()).step(None, name, address, why));
+    steps.push(Verb::SettleSlots(shard.slots.clone()).step(None, address, why));
     steps
 }
 

@@ -18,7 +18,7 @@ use crate::{
             master::seeding,
             mode::Change,
             situation::Situation,
-            step::{Step, cluster::Verb},
+            step::{Action, DukeCommand, Step, Verb},
         },
     },
     redis_client::cluster::ClusterNode,
@@ -69,16 +69,16 @@ pub(crate) fn slot_steps(now: &Situation<'_>) -> Vec<Step> {
         .filter_map(|(pod, _)| {
             let (name, version) = (&pod.facts.name, shard.version);
             let why = format!("{name} lacks version {version} of the slot map");
-            let verb = Verb::AssignSlots(Box::new(shard.spec.clone()));
-            Some(verb.step(None, name, pod.address()?, why))
+            let command = DukeCommand::AssignSlots(Box::new(shard.spec.clone()));
+            Some(Step::new(Action::Duke(pod.address()?, command), why))
         })
         .collect()
 }
 
 /// Shortens the `usual` time until the next reconcile while a resharding waits for the Dukes.
 pub(crate) fn pause(steps: &[Step], usual: Duration) -> Duration {
-    let mut commands = steps.iter().filter_map(|it| it.action.cluster_command());
-    if commands.any(|it| matches!(it.verb, Verb::AssignSlots(_))) {
+    let assigns = |it: &Step| matches!(it.action, Action::Duke(_, DukeCommand::AssignSlots(_)));
+    if steps.iter().any(assigns) {
         Duration::from_millis(10)
     } else {
         usual
@@ -140,7 +140,7 @@ fn forget_rivals(now: &Situation<'_>, shard: &Shard, master: Server<'_>) -> Vec<
             });
             let verb = (!ids.is_empty()).then_some(Verb::Forget(ids))?;
             let why = format!("{} lists a previous master of this shard", server.pod);
-            Some(verb.step(Some(&peer.name), &server.pod, server.address, why))
+            Some(verb.step(Some(&peer.name), server.address, why))
         })
         .collect()
 }
@@ -169,5 +169,5 @@ fn meet(now: &Situation<'_>) -> Vec<Step> {
 
 fn command(server: Server<'_>, verb: Verb, why: &str) -> Option<Step> {
     let name = &server.pod.facts.name;
-    Some(verb.step(None, name, server.pod.address()?, format!("{name} {why}")))
+    Some(verb.step(None, server.pod.address()?, format!("{name} {why}")))
 }

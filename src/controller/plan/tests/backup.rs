@@ -18,7 +18,7 @@ use crate::{
         plan::{
             LATER,
             backup::Request,
-            step::{Action, Removal},
+            step::{Action, ApiRequest, Removal},
         },
         report::event,
         resolve::{Defaults, resolve},
@@ -389,10 +389,10 @@ fn a_refused_hibernation_does_not_stop_backups() {
 /// The grace periods of the pods that a plan deletes.
 fn deletions(scene: &mut Scene) -> Vec<u32> {
     let grace_period = |action: Action| {
-        let Action::DeletePod {
+        let Action::Api(ApiRequest::DeletePod {
             removal: Removal::Deletion { grace_period, .. },
             ..
-        } = action
+        }) = action
         else {
             return None;
         };

@@ -11,7 +11,7 @@ use crate::controller::{
     plan::{
         pods::{disruption::may_be_evicted, roll::hand_over, scale},
         situation::Situation,
-        step::{Action, Removal},
+        step::{Action, ApiRequest, Removal},
     },
 };
 
@@ -103,10 +103,10 @@ fn broken_exporters_do_not_hold_up_the_roll_that_mends_them() {
             let last = scene.plan().steps.pop().unwrap().action;
             let is_deleted = matches!(
                 last,
-                Action::DeletePod {
+                Action::Api(ApiRequest::DeletePod {
                     removal: Removal::Deletion { .. },
                     ..
-                }
+                })
             );
             assert!(is_deleted, "{broken:?}: {last:?}");
             renew(&mut scene, ordinal);

@@ -14,7 +14,7 @@ use crate::{
             tls::{Offer, Wish},
         },
         situation::Situation,
-        step::Action,
+        step::{Action, DukeCommand, ServerCommand},
     },
     kubernetes::kind::{Kind, Object, ObjectId},
     redis_client::node::Role,
@@ -105,14 +105,14 @@ fn obey(scene: &mut Scene, bundle: &Bundle) {
 fn told(scene: &mut Scene) -> Vec<String> {
     let steps = scene.plan().steps.into_iter();
     let told = steps.filter_map(|step| {
-        if let Action::SetTls { node, directives } = &step.action {
+        if let Action::Server(node, ServerCommand::SetTls { directives }) = &step.action {
             let words = directives
                 .iter()
                 .map(|(name, value)| format!("{name}={value}"));
             let words: Vec<String> = words.collect();
             return Some(format!("{} {}", node.ip(), words.join(" ")));
         }
-        if let Action::SetDuke { option, value, .. } = &step.action {
+        if let Action::Duke(_, DukeCommand::SetDuke { option, value }) = &step.action {
             return Some(format!("duke {option}={value}"));
         }
         None

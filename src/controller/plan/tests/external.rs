@@ -8,7 +8,10 @@ use serde_json::json;
 use super::scene::Scene;
 use crate::{
     api::{ConditionType, Phase, label},
-    controller::plan::{Plan, step::Action},
+    controller::plan::{
+        Plan,
+        step::{Action, DukeCommand},
+    },
     kubernetes::{decode::Decode as _, kind::Object},
 };
 
@@ -34,7 +37,7 @@ fn add_service(scene: &mut Scene, name: &str, pod: &str, address: Option<&str>) 
 fn sent(plan: &Plan) -> Vec<String> {
     let mut lines = Vec::new();
     for step in &plan.steps {
-        if let Action::TellExternal { duke, addresses } = &step.action {
+        if let Action::Duke(duke, DukeCommand::TellExternal { addresses }) = &step.action {
             let all = addresses.iter();
             lines.extend(all.map(|(node, it)| format!("{} {} {it}", duke.ip(), node.ip())));
         }

@@ -5,7 +5,11 @@ use std::time::Duration;
 use super::scene::{Scene, blank, follower, master, node};
 use crate::{
     api::FailoverKind,
-    controller::{memory::AcceptedMove, observe::MainContainer, plan::step::Action},
+    controller::{
+        memory::AcceptedMove,
+        observe::MainContainer,
+        plan::step::{Action, ApiRequest},
+    },
     redis_client::duke::Account,
 };
 
@@ -160,7 +164,7 @@ fn a_group_s_first_master_is_told_as_chosen() {
         scene.data(ordinal, blank());
     }
     let steps = scene.plan().steps;
-    let Action::RecordSeed { status, .. } = &steps[0].action else {
+    let Action::Api(ApiRequest::RecordSeed { status, .. }) = &steps[0].action else {
         panic!("{steps:?}");
     };
     let [first] = status.failovers.as_slice() else {

@@ -18,7 +18,13 @@ use crate::{
     controller::{
         memory::Memory,
         observe::{Answer, mover::MoverPod},
-        plan::{LATER, pods::disruption, selection::Selection, situation::Situation, step::Action},
+        plan::{
+            LATER,
+            pods::disruption,
+            selection::Selection,
+            situation::Situation,
+            step::{Action, ApiRequest},
+        },
     },
     kubernetes::kind::Object,
     redis_client::node::NodeReport,
@@ -96,7 +102,7 @@ fn pass(scene: &mut Scene) -> Vec<String> {
     let plan = scene.plan();
     scene.seen.status = plan.status.clone();
     for step in &plan.steps {
-        if let Action::RecordSeed { status, .. } = &step.action {
+        if let Action::Api(ApiRequest::RecordSeed { status, .. }) = &step.action {
             scene.seen.status = (**status).clone();
         }
     }

@@ -8,7 +8,7 @@ use super::{
     replan::plan,
     scene::{Scene, Traced},
 };
-use crate::controller::plan::step::Action;
+use crate::controller::plan::step::{Action, ApiRequest};
 
 /// A group whose StatefulSet and Deployment were just deleted.
 struct Deleted {
@@ -49,7 +49,9 @@ impl Deleted {
             &mut scene.memory,
         );
         let actions = plan.steps.iter().map(|step| &step.action);
-        let created = actions.filter(|it| matches!(it, Action::Create(_))).count();
+        let created = actions
+            .filter(|it| matches!(it, Action::Api(ApiRequest::Create(_))))
+            .count();
         assert!(
             created == 0 || created == self.renderer.0.len(),
             "{created}"

@@ -7,7 +7,7 @@ use serde_json::json;
 
 use super::scene::{self, Scene, master};
 use crate::{
-    controller::plan::step::{Action, maintenance::Task},
+    controller::plan::step::{Action, ApiRequest},
     kubernetes::decode::Decode as _,
     redis_client::duke::Account,
     render::service::slice::is_provisional,
@@ -62,11 +62,8 @@ fn only_a_master_that_fell_silent_is_replaced_there_and_before_any_other_write()
 fn the_write_is_conditional_names_the_new_master_and_is_not_repeated() {
     let mut scene = failed_over(Some(SILENT), false);
     let plan = scene.plan();
-    let Action::Maintain(request) = &plan.steps[0].action else {
+    let Action::Api(ApiRequest::Redirect(_, version, endpoint)) = &plan.steps[0].action else {
         panic!("{:?}", plan.steps);
-    };
-    let Task::Redirect(version, endpoint) = &request.task else {
-        panic!("{request:?}");
     };
     assert_eq!(version, "41");
     assert_eq!(endpoint.addresses, [scene::node(1).ip().to_string()]);

@@ -10,7 +10,7 @@ use crate::{
             config::{config_file, settings::Settings},
             pods::scale,
             situation::Situation,
-            step::Action,
+            step::{Action, DukeCommand},
         },
     },
     redis_client::node::NodeReport,
@@ -155,7 +155,10 @@ fn a_master_is_moved_to_one_that_stays_while_others_that_are_to_leave_are_listed
     scene.data(4, master(100));
     scene.dukes_know(4, 1, 6);
     let last = scene.plan().steps.pop().unwrap().action;
-    let is_aimed = matches!(last, Action::FailOver { to, .. } if to == Some(node(0)));
+    let is_aimed = matches!(last, Action::Duke(_, DukeCommand::FailOver {
+to,
+..
+}) if to == Some(node(0)));
     assert!(is_aimed, "{last:?}");
 }
 

@@ -26,7 +26,7 @@ use crate::{
             halt,
             master::roles::Endpoints,
             mode::Activity,
-            step::Action,
+            step::{Action, ApiRequest},
             tests::replan::plan,
         },
     },
@@ -428,7 +428,7 @@ impl Scene {
     pub(super) fn write_files(&mut self) -> Vec<String> {
         let plan = self.plan();
         for step in &plan.steps {
-            if let Action::Apply(object) = &step.action
+            if let Action::Api(ApiRequest::Apply(object)) = &step.action
                 && let Object::ConfigMap(_) = object.as_ref()
             {
                 self.seen.live.insert(object.id(), object.as_ref().clone());

@@ -9,7 +9,11 @@ use crate::{
     api::{ConditionStatus, ConditionType, PipelineStatus, Reason, Verdict, condition},
     controller::{
         observe::{Answer, MainContainer},
-        plan::{Plan, situation::Situation, step::Action},
+        plan::{
+            Plan,
+            situation::Situation,
+            step::{Action, ApiRequest, ServerCommand},
+        },
     },
     redis_client::node::{Expected, NodeReport},
 };
@@ -59,7 +63,7 @@ fn outcome(scene: &mut Scene) -> String {
 /// The status that a plan begins a seeding with.
 fn recorded_seed(plan: &Plan) -> Option<&PipelineStatus> {
     plan.steps.iter().find_map(|step| {
-        if let Action::RecordSeed { status, .. } = &step.action {
+        if let Action::Api(ApiRequest::RecordSeed { status, .. }) = &step.action {
             Some(&**status)
         } else {
             None
@@ -324,7 +328,7 @@ fn the_order_to_become_master_holds_only_for_what_was_chosen() {
     scene.data(2, orphan(0, 95));
     let plan = scene.plan();
     let expected = plan.steps.iter().find_map(|step| {
-        if let Action::Promote { node: to, expected } = &step.action
+        if let Action::Server(to, ServerCommand::Promote { expected }) = &step.action
             && *to == node(2)
         {
             Some(expected.clone())

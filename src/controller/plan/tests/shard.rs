@@ -1,6 +1,6 @@
 //! A shard with the slots 0-99. Its servers are `own0`, `own1` and so on; the other shard has `peer0` and `peer1`.
 
-use std::{net::SocketAddr, time::Duration};
+use std::{collections::BTreeMap, net::SocketAddr, time::Duration};
 
 use super::scene::{Scene, blank, follower, master, orphan, restarted};
 use crate::{
@@ -17,7 +17,7 @@ use crate::{
             pods::disruption::may_be_evicted,
             shard::survey,
             situation::Situation,
-            step::{Action, Step, cluster::Verb},
+            step::{Action, DukeCommand, ServerCommand, Step, Verb},
         },
     },
     redis_client::{
@@ -150,24 +150,41 @@ fn open_step(scene: &mut Scene) {
 
 /// The cluster commands of the plan, as `name pod arguments`.
 fn commands(scene: &mut Scene) -> Vec<String> {
-    let line = |step: &Step| {
-        let (Action::Maintain(it), Some(command)) = (&step.action, step.action.cluster_command())
-        else {
-            return None;
+    let steps = scene.plan().steps;
+    let data = scene
+        .seen
+        .data
+        .iter()
+        .map(|it| (it.address(), &it.facts.name));
+    let dukes = scene
+        .seen
+        .dukes
+        .iter()
+        .map(|it| (it.address(), &it.facts.name));
+    let peers = scene.seen.peers.shards.iter().flat_map(|it| &it.servers);
+    let peers = peers.map(|it| (Some(it.address), &it.pod));
+    let pods: BTreeMap<_, _> = data.chain(dukes).chain(peers).collect();
+    let line = |Step { action, .. }: &Step| {
+        let arguments = match action {
+            Action::Duke(_, DukeCommand::AssignSlots(spec)) => spec.version.to_string(),
+            Action::Server(_, ServerCommand::Cluster { verb, .. }) => match verb {
+                Verb::Forget(ids)
+                | Verb::Fence { rivals: ids, .. }
+                | Verb::TakeOver {
+                    predecessors: ids, ..
+                } => ids.join(" "),
+                Verb::Meet { masters, .. } => format!("{masters:?}"),
+                Verb::SettleSlots(slots) => slots.to_string(),
+            },
+            Action::Api(_) | Action::Server(..) | Action::Duke(..) => return None,
         };
-        let arguments = match &command.verb {
-            Verb::AssignSlots(spec) => spec.version.to_string(),
-            Verb::Forget(ids)
-            | Verb::Fence { rivals: ids, .. }
-            | Verb::TakeOver {
-                predecessors: ids, ..
-            } => ids.join(" "),
-            Verb::Meet { masters, .. } => format!("{masters:?}"),
-            Verb::SettleSlots(slots) => slots.to_string(),
-        };
-        Some(format!("{} {} {arguments}", command.verb.name(), it.name))
+        Some(format!(
+            "{} {} {arguments}",
+            action.name(),
+            pods[&action.server()]
+        ))
     };
-    scene.plan().steps.iter().filter_map(line).collect()
+    steps.iter().filter_map(line).collect()
 }
 
 fn next_survey(scene: &Scene) -> Option<Survey> {
@@ -340,12 +357,13 @@ fn a_restore_promotes_a_server_that_still_follows_the_mover() {
         restart(&mut scene, ordinal, report.clone());
     }
     let steps = scene.plan().steps;
-    let mut verbs = steps.iter().filter_map(|it| it.action.cluster_command());
-    assert!(
-        verbs.any(
-            |it| matches!(&it.verb, Verb::TakeOver { expected, .. } if expected.may_be_linked)
-        )
-    );
+    let takes_over = |it: &Step| {
+        let Action::Server(_, ServerCommand::Cluster { verb, .. }) = &it.action else {
+            return false;
+        };
+        matches!(verb, Verb::TakeOver { expected, .. } if expected.may_be_linked)
+    };
+    assert!(steps.iter().any(takes_over));
     assert!(steps.iter().all(|it| it.action.name() != "Replicate"));
 }
 

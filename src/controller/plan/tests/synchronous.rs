@@ -21,7 +21,7 @@ use crate::{
             config::{config_file, synchronous::Synchronous},
             pods::disruption::may_lose,
             situation::Situation,
-            step::Action,
+            step::{Action, DukeCommand},
         },
     },
     kubernetes::kind::Object,
@@ -125,9 +125,9 @@ impl Group {
             let Some(duke) = duke.map(|index| scene.report(u32::try_from(index).unwrap())) else {
                 continue;
             };
-            if let Action::SetDuke { option, value, .. } = step.action {
+            if let Action::Duke(_, DukeCommand::SetDuke { option, value }) = step.action {
                 duke.settings.insert(option, value);
-            } else if let Action::TellNodes { nodes, .. } = step.action {
+            } else if let Action::Duke(_, DukeCommand::TellNodes { nodes, .. }) = step.action {
                 let model = duke.nodes[1].clone();
                 duke.nodes.retain(|it| nodes.contains(&it.address));
                 let new = nodes.into_iter().skip(duke.nodes.len());

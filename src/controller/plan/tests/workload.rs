@@ -13,7 +13,7 @@ use crate::{
             backup,
             config::sizing::{Request, Sizing},
             situation::Situation,
-            step::Action,
+            step::{Action, ServerCommand},
         },
         resolve::{Defaults, resolve},
     },
@@ -78,12 +78,12 @@ fn reconcile(scene: &mut Scene) {
         let plan = scene.plan();
         scene.seen.status = plan.status;
         for step in plan.steps {
-            if let Action::SetNode {
+            if let Action::Server(
                 node,
-                directive,
-                value,
-                ..
-            } = step.action
+                ServerCommand::SetNode {
+                    directive, value, ..
+                },
+            ) = step.action
             {
                 let ordinal = scene.seen.data_at(node.ip()).unwrap().ordinal;
                 let report = server(scene, ordinal);

@@ -15,7 +15,7 @@ use crate::{
         observe::DataPod,
         plan::{
             situation::Situation,
-            step::{Action, Step},
+            step::{Action, ServerCommand, Step},
         },
     },
     redis_client::node::NodeReport,
@@ -144,12 +144,14 @@ fn steps(
         .filter_map(|(name, decision)| Some((name, server.wants(name, decision, memory)?)))
         .filter(|(name, user)| !server.has(name, user))
         .map(|(name, user)| {
-            let action = Action::SetUser {
+            let action = Action::Server(
                 node,
-                run_id: server.report.run_id.clone(),
-                name: name.clone(),
-                user,
-            };
+                ServerCommand::SetUser {
+                    run_id: server.report.run_id.clone(),
+                    name: name.clone(),
+                    user,
+                },
+            );
             Step::new(
                 action,
                 format!("ACL user {name} on {pod} differs from the spec"),
@@ -162,7 +164,10 @@ fn steps(
     let deleted = gone.map(|name| {
         let name = name.clone();
         let why = format!("{pod} has ACL user {name}, which is not in the spec");
-        Step::new(Action::DeleteUser { node, name }, why)
+        Step::new(
+            Action::Server(node, ServerCommand::DeleteUser { name }),
+            why,
+        )
     });
     told.chain(deleted).collect()
 }

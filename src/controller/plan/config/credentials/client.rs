@@ -13,7 +13,7 @@ use crate::{
         observe::DataPod,
         plan::{
             situation::Situation,
-            step::{Action, Step},
+            step::{Action, ServerCommand, Step},
         },
     },
 };
@@ -35,11 +35,13 @@ pub fn steps(now: &Situation<'_>) -> Vec<Step> {
     answering(now)
         .filter(|(_, has)| has.is_some_and(differs))
         .filter_map(|(pod, _)| {
-            let action = Action::SetClientAccess {
-                node: pod.address()?,
-                access: wanted.access.clone(),
-                reads_config: wanted.reads_config,
-            };
+            let action = Action::Server(
+                pod.address()?,
+                ServerCommand::SetClientAccess {
+                    access: wanted.access.clone(),
+                    reads_config: wanted.reads_config,
+                },
+            );
             let why = format!(
                 "{} has outdated passwords or permissions for clients",
                 pod.facts.name

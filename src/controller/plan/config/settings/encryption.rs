@@ -29,7 +29,7 @@ use crate::{
         plan::{
             config::tls::Wish,
             situation::Situation,
-            step::{Action, Step},
+            step::{Action, DukeCommand, ServerCommand, Step},
         },
     },
     redis_client::{
@@ -341,7 +341,7 @@ pub fn steps(now: &Situation<'_>, memory: &Memory) -> Vec<Step> {
             continue;
         };
         let mut tell = |directives: Vec<(String, String)>, what: &str| {
-            let action = Action::SetTls { node, directives };
+            let action = Action::Server(node, ServerCommand::SetTls { directives });
             steps.push(Step::new(action, format!("{} has {what}", pod.facts.name)));
         };
         let files = present.files();
@@ -374,11 +374,13 @@ pub fn steps(now: &Situation<'_>, memory: &Memory) -> Vec<Step> {
     for (pod, report) in dukes(now, wish) {
         let relies_on = report.and_then(relies_on);
         if let Some(duke) = pod.address().filter(|_| relies_on.is_some_and(is_due)) {
-            let action = Action::SetDuke {
+            let action = Action::Duke(
                 duke,
-                option: Encryption::OPTION.to_owned(),
-                value: value.to_owned(),
-            };
+                DukeCommand::SetDuke {
+                    option: Encryption::OPTION.to_owned(),
+                    value: value.to_owned(),
+                },
+            );
             let why = format!("{} has an outdated TLS mode", pod.facts.name);
             steps.push(Step::new(action, why));
         }

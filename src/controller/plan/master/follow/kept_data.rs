@@ -15,7 +15,11 @@ use crate::{
     },
     controller::{
         observe::{DataPod, LineageEnd},
-        plan::{master::seeding::Seeding, situation::Situation, step::Action},
+        plan::{
+            master::seeding::Seeding,
+            situation::Situation,
+            step::{Action, ApiRequest},
+        },
     },
     redis_client::node::{NodeReport, Role},
 };
@@ -33,7 +37,7 @@ pub(super) fn record(now: &Situation<'_>, mut seeding: Seeding) -> Seeding {
     };
     let is_new = request.origin.is_none() && now.seen.status.last_master.is_none();
     for step in steps {
-        let Action::RecordSeed { status, .. } = &mut step.action else {
+        let Action::Api(ApiRequest::RecordSeed { status, .. }) = &mut step.action else {
             continue;
         };
         let stage = status.restore.as_ref().map(|it| it.stage);

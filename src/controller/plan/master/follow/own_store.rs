@@ -15,7 +15,11 @@ use crate::{
         label::ACCEPT_DATA_LOSS,
         mover::Task,
     },
-    controller::plan::{master::seeding::Seeding, situation::Situation, step::Action},
+    controller::plan::{
+        master::seeding::Seeding,
+        situation::Situation,
+        step::{Action, ApiRequest},
+    },
     redis_client::node::Role,
 };
 
@@ -31,7 +35,7 @@ pub(super) fn recovery(now: &Situation<'_>, seeding: &Seeding) -> Option<FollowS
     };
     let begins = steps
         .iter()
-        .any(|step| matches!(step.action, Action::RecordSeed { .. }));
+        .any(|step| matches!(step.action, Action::Api(ApiRequest::RecordSeed { .. })));
     let status = &now.seen.status;
     // The data for which the restore was skipped can belong to pods of a former Pipeline, and go with them.
     let was_skipped = status

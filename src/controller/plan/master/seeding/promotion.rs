@@ -11,7 +11,7 @@ use crate::{
         observe::DataPod,
         plan::{
             situation::Situation,
-            step::{Action, Step},
+            step::{Action, ApiRequest, Step},
         },
     },
     redis_client::node::{NodeReport, Role},
@@ -100,12 +100,12 @@ pub(super) fn choose<'a>(now: &Situation<'a>) -> Option<Choice<'a>> {
 pub(super) fn label_master(now: &Situation<'_>, pod: &DataPod) -> Option<Step> {
     let is_first =
         now.stage() == Some(FollowStage::Promoting) && now.seen.status.last_master.is_none();
-    let action = Action::LabelPod {
+    let action = Action::Api(ApiRequest::LabelPod {
         name: pod.facts.name.clone(),
         uid: pod.facts.uid.clone(),
         role: Some(label::ROLE_MASTER),
         deposes: false,
-    };
+    });
     is_first.then(|| Step::new(action, format!("{} is master", pod.facts.name)))
 }
 

@@ -18,7 +18,7 @@ use crate::{
             pods::{resize, storage::spelled, successor},
             remedy::adapted,
             situation::Situation,
-            step::{Step, maintenance::Task},
+            step::{ApiRequest, Step, Target},
         },
     },
     kubernetes::admission::Obstacle,
@@ -88,8 +88,8 @@ pub(super) fn plan(
     if is_settled && now.may(Change::RollingUpdate) {
         let marked = now.seen.data.iter().filter(|pod| resize::is_growing(pod));
         growth.steps.extend(marked.map(|pod| {
-            let task = Task::FinishResize(pod.facts.revision.clone());
-            step(pod, task, "needs no further memory")
+            let finish = |it| ApiRequest::FinishResize(it, pod.facts.revision.clone());
+            step(pod, finish, "needs no further memory")
         }));
     }
 }
@@ -168,10 +168,14 @@ fn grow(
     if !unasked.is_empty() && is_admitted(now, target, memory, &mut growth.steps)? {
         for pod in unasked {
             if pod.facts.resize.is_none() {
-                let mark = Task::MarkPod(resize::GROWING.to_owned());
+                let mark = |it| ApiRequest::MarkPod(it, resize::GROWING.to_owned());
                 growth.steps.push(step(pod, mark, "needs more memory"));
             }
-            let request = step(pod, Task::ResizePod(resources.clone()), "is growing");
+            let request = step(
+                pod,
+                |it| ApiRequest::ResizePod(it, resources.clone()),
+                "is growing",
+            );
             let refused = refusal(&request, memory).map(|why| {
                 format!(
                     "{why}. If the cluster cannot resize pods in place, as before Kubernetes 1.33, set \
@@ -237,7 +241,7 @@ fn reported_obstacle(now: &Situation<'_>, target: Size) -> Option<String> {
     (adapted(now.wanted, why) != adapted(now.wanted, PAUSED)).then(|| why.to_owned())
 }
 
-fn step(pod: &DataPod, task: Task, why: &str) -> Step {
+fn step(pod: &DataPod, request: impl FnOnce(Target) -> ApiRequest, why: &str) -> Step {
     let name = &pod.facts.name;
-    task.step(name, &pod.facts.uid, format!("{name} {why}"))
+    request(Target::new(name, &pod.facts.uid)).step(format!("{name} {why}"))
 }

@@ -26,7 +26,7 @@ use crate::{
     controller::plan::{
         pods::storage::spelled,
         situation::Situation,
-        step::{Step, maintenance::Task},
+        step::{ApiRequest, Step, Target},
     },
     kubernetes::{kind::Object, resources::Resources},
 };
@@ -236,7 +236,7 @@ pub(super) fn record_on_claims(now: &Situation<'_>) -> Vec<Step> {
         .filter(|it| it.volume.grown_memory < size || (may_lower && it.volume.grown_memory > size))
         .map(|it| {
             let why = format!("recording the memory limit on {}", it.name);
-            Task::RecordMemory(size.map(spelled)).step(&it.name, &it.uid, why)
+            ApiRequest::RecordMemory(Target::new(&it.name, &it.uid), size.map(spelled)).step(why)
         })
         .collect()
 }

@@ -12,7 +12,7 @@ use crate::{
             mode::Change,
             pods::storage::{self, ONLINE_EXPANSION, spelled},
             situation::Situation,
-            step::maintenance::Task,
+            step::{ApiRequest, Target},
         },
     },
 };
@@ -71,7 +71,7 @@ pub(super) fn plan(
             continue;
         } else if now.may(Change::Volumes) {
             let why = format!("expanding {name} to {size}");
-            let step = Task::GrowClaim(size.clone()).step(name, &claim.uid, why);
+            let step = ApiRequest::GrowClaim(Target::new(name, &claim.uid), size.clone()).step(why);
             let refused = refusal(&step, memory)
                 .map(|why| format!("{why}; check the quota, and the class's allowVolumeExpansion"));
             growth.steps.push(step);

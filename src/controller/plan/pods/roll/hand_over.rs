@@ -9,7 +9,7 @@ use crate::{
         plan::{
             pods::divergence,
             situation::Situation,
-            step::{Action, Step},
+            step::{Action, DukeCommand, Step},
         },
     },
     kubernetes::backoff,
@@ -85,5 +85,8 @@ pub(in crate::controller::plan) fn request(
         "{why}; {} performs a switchover from {name}",
         pod.facts.name
     );
-    Ok(Step::new(Action::FailOver { duke, from, to }, why))
+    Ok(Step::new(
+        Action::Duke(duke, DukeCommand::FailOver { from, to }),
+        why,
+    ))
 }

@@ -17,7 +17,7 @@ use crate::{
         mode::Change,
         pods::disruption::those_who_stay_hold,
         situation::{Situation, current_revision},
-        step::{Step, maintenance::Task},
+        step::{ApiRequest, Step, Target},
     },
     kubernetes::drift,
     render::stateful_set::retention,
@@ -104,7 +104,11 @@ pub(in crate::controller::plan) fn unused_claims(now: &Situation<'_>) -> Vec<Ste
         .filter(|it| is_changed && it.volume.is_blank && !it.inherited && !it.leaving)
         .map(|it| {
             let why = format!("{} was never bound, and the spec asks for no PVCs", it.name);
-            Task::DeleteClaim(it.volume.resource_version.clone()).step(&it.name, &it.uid, why)
+            ApiRequest::DeleteClaim(
+                Target::new(&it.name, &it.uid),
+                it.volume.resource_version.clone(),
+            )
+            .step(why)
         })
         .collect()
 }
@@ -163,7 +167,10 @@ pub(in crate::controller::plan) fn recreate(
         may_add_claims(now)?;
     }
     let (name, uid) = (live.name_any(), live.uid().unwrap_or_default());
-    Ok(Task::Orphan(Box::new(successor.clone())).step(&name, &uid, why.to_owned()))
+    Ok(
+        ApiRequest::Orphan(Target::new(&name, &uid), Box::new(successor.clone()))
+            .step(why.to_owned()),
+    )
 }
 
 /// Whether a remaining pod has no volume. A scale-down waits for that pod, which may need the new claim template.

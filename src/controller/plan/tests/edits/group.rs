@@ -8,7 +8,7 @@ use crate::{
     controller::{
         observe::{Answer, DataPod, DukePod, Hindrance, Observation},
         plan::{
-            step::Action,
+            step::{Action, DukeCommand, ServerCommand},
             tests::scene::{
                 blank, data_pod, duke, follower, master, member, newcomer, node, orphan, restarted,
                 version,
@@ -153,12 +153,12 @@ impl Cluster {
 
     /// Executes a command for a server or Duke.
     pub(super) fn command(&mut self, action: Action) {
-        if let Action::SetNode {
+        if let Action::Server(
             node,
-            directive,
-            value,
-            ..
-        } = action
+            ServerCommand::SetNode {
+                directive, value, ..
+            },
+        ) = action
         {
             if let Some(pod) = self.at(node) {
                 let value = match pod.config.get(BUFFERS) {
@@ -167,22 +167,22 @@ impl Cluster {
                 };
                 pod.config.insert(directive, value);
             }
-        } else if let Action::TellNodes { version, nodes, .. } = action {
+        } else if let Action::Duke(_, DukeCommand::TellNodes { version, nodes }) = action {
             (self.group.nodes_version, self.group.nodes) = (version, nodes);
-        } else if let Action::TellRoster { roster, .. } = action {
+        } else if let Action::Duke(_, DukeCommand::TellRoster { roster }) = action {
             self.group.quorum = roster.quorum;
-        } else if let Action::Promote { node, .. } = action {
+        } else if let Action::Server(node, ServerCommand::DelayStop { .. }) = action {
+            let name = self.at(node).unwrap().facts.name.clone();
+            self.delay_stop(&name);
+        } else if let Action::Server(node, ServerCommand::Promote { .. }) = action {
             let ordinal = self.at(node).unwrap().index;
             self.promote(ordinal);
-        } else if let Action::SeedDuke {
-            duke, seed, quorum, ..
-        } = action
-        {
+        } else if let Action::Duke(duke, DukeCommand::SeedDuke { seed, quorum, .. }) = action {
             self.at(duke).unwrap().state = State::Synced;
             self.group.master = self.at(seed.master).unwrap().index;
             (self.group.generation, self.group.epoch, self.group.quorum) =
                 (seed.generation, seed.epoch, quorum);
-        } else if let Action::FailOver { to, .. } = action {
+        } else if let Action::Duke(_, DukeCommand::FailOver { to, .. }) = action {
             let is_heir = |pod: &&Pod| {
                 pod.state == State::Synced && to.is_none_or(|it| it == node(pod.index))
             };

@@ -34,10 +34,7 @@ use crate::{
             master::roles::Endpoints,
             mode::workloads,
             situation::Situation,
-            step::{
-                Action,
-                maintenance::{Maintenance, Task},
-            },
+            step::{Action, ApiRequest, ServerCommand},
             tests::{
                 replan::{copy_decisions, plan},
                 scene::{Scene, Traced, lines},
@@ -416,7 +413,7 @@ impl World {
             }
         };
         let mut healthy = cluster.pods.iter().filter(|it| it.facts.ready);
-        let checked = if let Action::DeletePod { name, .. } = action {
+        let checked = if let Action::Api(ApiRequest::DeletePod { name, .. }) = action {
             match (healthy.find(|it| it.facts.name == *name), self.set()) {
                 (Some(pod), _) if pod.is_duke => replaceable(
                     self.dukes().unwrap().spec.template.spec.as_ref(),
@@ -432,7 +429,7 @@ impl World {
                 }
                 _ => Ok(()),
             }
-        } else if let Action::Apply(object) = action
+        } else if let Action::Api(ApiRequest::Apply(object)) = action
             && let Some(new) = object.as_deployment()
             && revision(&new.metadata) != revision(&self.dukes().unwrap().metadata)
             && healthy.any(|it| it.is_duke)
@@ -449,8 +446,10 @@ impl World {
     pub(super) fn execute(&mut self, action: Action) {
         if let Some(object) = action.object() {
             self.store(object.clone());
-        } else if let Action::Maintain(maintenance) = &action {
-            if let Err(message) = self.maintain(maintenance) {
+        } else if let Action::Api(request) = &action
+            && let Some(target) = request.target()
+        {
+            if let Err(message) = self.maintain(&target.name, request) {
                 let (target, content) = action.request().unwrap();
                 let before = self
                     .scene
@@ -467,19 +466,21 @@ impl World {
                 };
                 self.scene.memory.refusals.insert(target, refusal);
             }
-        } else if let Action::DeletePod { name, .. } = action {
+        } else if let Action::Api(ApiRequest::DeletePod { name, .. }) = action {
             self.cluster.remove(&name);
-        } else if let Action::LabelPod { name, role, .. } = action {
+        } else if let Action::Api(ApiRequest::LabelPod { name, role, .. }) = action {
             self.cluster.pod(&name).unwrap().facts.role = role.map(str::to_owned);
-        } else if let Action::RecordSeed { status, .. } = action {
+        } else if let Action::Api(ApiRequest::RecordSeed { status, .. }) = action {
             self.scene.seen.status = *status;
         } else {
-            if let Action::SetNode {
-                run_id,
-                directive,
-                value,
-                ..
-            } = action.clone()
+            if let Action::Server(
+                _,
+                ServerCommand::SetNode {
+                    run_id,
+                    directive,
+                    value,
+                },
+            ) = action.clone()
             {
                 let is_unknown = directive.contains("no-such");
                 let refusal = is_unknown.then(|| "ERR Unknown option".to_owned());
@@ -518,10 +519,14 @@ impl World {
         self.scene.seen.live.insert(object.id(), object);
     }
 
-    fn maintain(&mut self, Maintenance { name, task, .. }: &Maintenance) -> Result<(), String> {
+    #[expect(
+        clippy::wildcard_enum_match_arm,
+        reason = "an unknown request fails the test"
+    )]
+    fn maintain(&mut self, name: &String, request: &ApiRequest) -> Result<(), String> {
         let ordinal = || name.rsplit('-').next().unwrap().parse::<u16>().unwrap();
-        match task {
-            Task::MarkPod(mark) => {
+        match request {
+            ApiRequest::MarkPod(_, mark) => {
                 let pod = self.cluster.pod(name).ok_or("not found")?;
                 let resize = pod.facts.resize.get_or_insert_with(|| ResizeFacts {
                     requested: Resources::requested(&pod.spec),
@@ -530,20 +535,20 @@ impl World {
                 });
                 resize.mark.clone_from(mark);
             }
-            Task::ResizePod(resources) => self.resize(name, resources)?,
-            Task::RecordMemory(limit) => {
+            ApiRequest::ResizePod(_, resources) => self.resize(name, resources)?,
+            ApiRequest::RecordMemory(_, limit) => {
                 let claim = self.cluster.claims.get_mut(&ordinal()).unwrap();
                 claim.facts.volume.grown_memory = growth::bytes(limit.as_ref());
             }
-            Task::MarkSuperseded(is_set) => {
+            ApiRequest::MarkSuperseded(_, is_set) => {
                 let claim = self.cluster.claims.get_mut(&ordinal()).unwrap();
                 claim.facts.superseded = *is_set;
             }
-            Task::FinishResize(revision) => {
+            ApiRequest::FinishResize(_, revision) => {
                 let facts = &mut self.cluster.pod(name).ok_or("not found")?.facts;
                 (facts.resize, facts.revision) = (None, revision.clone());
             }
-            Task::ExpandClaim(size) | Task::GrowClaim(size) => {
+            ApiRequest::ExpandClaim(_, size) | ApiRequest::GrowClaim(_, size) => {
                 let size = quantity::bytes(&Quantity(size.clone()));
                 let (growth, time) = (self.cluster.growth, self.cluster.time);
                 self.cluster
@@ -561,7 +566,7 @@ impl World {
                     Growth::NeedsRestart => volume.awaits_mount_since = Some(time),
                 }
             }
-            Task::DeleteClaim(_) => {
+            ApiRequest::DeleteClaim(..) => {
                 self.cluster
                     .claims
                     .get_mut(&ordinal())
@@ -569,20 +574,18 @@ impl World {
                     .facts
                     .leaving = true;
             }
-            Task::Orphan(_) => {
+            ApiRequest::Orphan(..) => {
                 let [set, _] = workloads(&self.scene.wanted.names);
                 self.scene.seen.live.remove(&set);
             }
-            Task::DryRun(trial) => {
+            ApiRequest::DryRun(_, trial) => {
                 let verdict = self.dry_run(trial);
                 self.scene
                     .memory
                     .admissions
                     .record(&trial.key, verdict, self.scene.seen.at);
             }
-            Task::DelayStop => self.cluster.delay_stop(name),
-            Task::Cluster(_) => unreachable!("the group is no shard"),
-            Task::Redirect(..) => unreachable!("the model has no EndpointSlices"),
+            _ => unreachable!("the model does not know {request:?}"),
         }
         Ok(())
     }

@@ -3,7 +3,7 @@
 use super::*;
 use crate::{
     api::{ShardSpec, follow::AWAITS_FENCE, shard::Shard},
-    controller::plan::master::follow::timers,
+    controller::plan::{master::follow::timers, step::ServerCommand},
     redis_client::cluster::{ClusterReport, View},
 };
 
@@ -102,7 +102,9 @@ fn next_value(scene: &mut Scene, mut report: NodeReport, name: &str, value: &str
     report.config.insert(name.to_owned(), value.to_owned());
     scene.data(0, report);
     let steps = timers::steps(&Situation::of(&scene.wanted, &scene.seen));
-    let Some(Action::SetNode { value, .. }) = steps.first().map(|it| &it.action) else {
+    let Some(Action::Server(_, ServerCommand::SetNode { value, .. })) =
+        steps.first().map(|it| &it.action)
+    else {
         return value.to_owned();
     };
     value.clone()

@@ -9,7 +9,7 @@ use crate::{
         observe::{Answer, Kubelet, MainContainer, Phase},
         plan::{
             master::seeding::{PATIENCE, nodes_to_ask},
-            step::Action,
+            step::{Action, ServerCommand},
         },
     },
     redis_client::node::NodeReport,
@@ -222,7 +222,11 @@ fn a_link_to_a_master_whose_kubelet_saw_it_end_is_no_sign_of_life() {
         scene.data(1, silent);
         assert_eq!(outcome(&mut scene), expected);
         let steps = scene.plan().steps;
-        let is_promoted = |action: &Action| matches!(action, Action::Promote { expected, .. } if expected.may_be_linked == may_be_linked);
+        let is_promoted = |action: &Action| {
+            matches!(action, Action::Server(_, ServerCommand::Promote {
+expected
+}) if expected.may_be_linked == may_be_linked)
+        };
         assert!(
             steps.iter().any(|step| is_promoted(&step.action)),
             "{steps:?}"

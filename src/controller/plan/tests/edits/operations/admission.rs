@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use super::{READY, ROLLED, assert_settles, changing, driver::Model, limited, stored};
 use crate::{
     controller::plan::{
-        step::{Action, maintenance::Task},
+        step::{Action, ApiRequest},
         tests::scene::lines,
     },
     kubernetes::admission::{Obstacle, Verdict},
@@ -123,11 +123,8 @@ fn a_volume_is_deleted_only_after_a_dry_run_of_its_successor() {
     model.scene.seen.status.target_storage_class = Some("fast".to_owned());
     model.volume(2).class = Some("standard".to_owned());
     let action = model.plan_once().steps.remove(0).action;
-    let Action::Maintain(maintenance) = action else {
+    let Action::Api(ApiRequest::DryRun(_, trial)) = action else {
         panic!("{action:?}");
-    };
-    let Task::DryRun(trial) = maintenance.task else {
-        panic!("{maintenance:?}");
     };
     let claim = trial.claim.unwrap().metadata.name;
     assert_eq!(claim.as_deref(), Some("data-pipeline-tea-2"));

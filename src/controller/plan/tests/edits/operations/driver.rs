@@ -21,7 +21,7 @@ use crate::{
         plan::{
             Plan,
             config::sizing::Request,
-            step::{Action, maintenance::Task},
+            step::{Action, ApiRequest, DukeCommand},
             tests::{
                 replan::plan,
                 scene::{duke, lines, node},
@@ -156,11 +156,13 @@ impl Model {
 
     /// Makes pod 1 the master.
     pub(super) fn switch_over(&mut self) {
-        self.execute(Action::FailOver {
-            duke: duke(0),
-            from: node(0),
-            to: Some(node(1)),
-        });
+        self.execute(Action::Duke(
+            duke(0),
+            DukeCommand::FailOver {
+                from: node(0),
+                to: Some(node(1)),
+            },
+        ));
     }
 
     pub(super) fn execute(&mut self, action: Action) {
@@ -170,11 +172,11 @@ impl Model {
             .pods
             .iter()
             .filter(|it| it.state == State::Master);
-        if let Action::DeletePod { name, .. } = &action {
+        if let Action::Api(ApiRequest::DeletePod { name, .. }) = &action {
             let is_served = has_dukes && masters.any(|it| it.facts.name == *name);
             assert!(!is_served, "the master was deleted");
-        } else if let Action::Maintain(maintenance) = &action {
-            if let Task::DryRun(trial) = &maintenance.task {
+        } else if let Action::Api(request) = &action {
+            if let ApiRequest::DryRun(_, trial) = request {
                 let scene = &mut self.world.scene;
                 let verdict = self.admission.clone();
                 scene
@@ -182,11 +184,10 @@ impl Model {
                     .admissions
                     .record(&trial.key, verdict, scene.seen.at);
                 return;
-            } else if let Task::DeleteClaim(_) = maintenance.task {
-                let is_in_use =
-                    masters.any(|it| it.facts.claim.as_ref() == Some(&maintenance.name));
+            } else if let ApiRequest::DeleteClaim(claim, _) = request {
+                let is_in_use = masters.any(|it| it.facts.claim.as_ref() == Some(&claim.name));
                 assert!(!is_in_use, "the master's volume was deleted");
-            } else if let Task::Orphan(_) = maintenance.task {
+            } else if let ApiRequest::Orphan(..) = request {
                 let policy = self
                     .set()
                     .unwrap()

@@ -5,7 +5,7 @@ use serde_json::json;
 use super::{READY, assert_settles, changing, driver::Model};
 use crate::{
     controller::plan::{
-        step::{Action, maintenance::Task},
+        step::{Action, ApiRequest},
         tests::scene::lines,
     },
     kubernetes::admission::{Obstacle, Verdict},
@@ -22,9 +22,7 @@ fn rejected(cause: &str) -> Verdict {
 fn steps_under_policy(model: &mut Model, word: &str, others: &Verdict) -> Vec<String> {
     for _ in 0..2 {
         for step in model.plan_once().steps {
-            if let Action::Maintain(maintenance) = &step.action
-                && let Task::DryRun(trial) = &maintenance.task
-            {
+            if let Action::Api(ApiRequest::DryRun(_, trial)) = &step.action {
                 model.admission = if json!(trial.pod).to_string().contains(word) {
                     rejected(&format!("{POLICY}, and no {word}"))
                 } else {
