@@ -24,7 +24,7 @@ pub(crate) use project::{
     OPTIMISED, development_build, ensure_release, ensure_without_mover, layer, release_programs,
     sentinel,
 };
-pub use project::{ensure as ensure_project, ensure_former, operator, programs};
+pub use project::{ensure as ensure_project, operator, programs};
 
 use archive::{Config, Layer};
 

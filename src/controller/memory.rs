@@ -272,8 +272,6 @@ pub struct Memory {
     pub drifts: BTreeMap<ObjectId, Drift>,
     /// Requests to the API server that were not accepted, by what they are about.
     pub refusals: BTreeMap<String, Refusal>,
-    /// The processes of data servers, by `run_id`, that do not tell who may log in.
-    pub reticent: BTreeSet<String>,
     /// How many passes in a row have failed.
     pub failed_passes: u32,
     /// What was found when the kubelets of vanished data nodes were asked about last.

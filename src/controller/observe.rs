@@ -199,14 +199,6 @@ impl Observation {
             || self.dukes.iter().any(|pod| pod.answer.is_timeout())
     }
 
-    /// The processes of data servers that answer, but do not tell who may log in.
-    #[must_use]
-    pub fn reticent(&self) -> BTreeSet<String> {
-        let answers = self.data.iter().filter_map(|pod| pod.answer.given());
-        let reticent = answers.filter(|report| report.logins.is_none());
-        reticent.map(|report| report.run_id.clone()).collect()
-    }
-
     /// The same Observation with the plan's own objects taken out, to print.
     #[must_use]
     pub fn summary(&self) -> String {
@@ -241,7 +233,6 @@ pub(super) async fn ask_all(
     mut seen: Observation,
     pool: &Pool,
     questions: &Questions,
-    reticent: &BTreeSet<String>,
 ) -> Observation {
     let credentials = questions.credentials.as_ref();
     let keys = &questions.config_keys;
@@ -251,7 +242,7 @@ pub(super) async fn ask_all(
             return Answer::NotAsked;
         };
         let report = move |connection| async move {
-            node::fetch_report(&connection, &credentials.user, keys, reticent).await
+            node::fetch_report(&connection, keys).await
         };
         ask(
             address,

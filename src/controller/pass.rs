@@ -424,13 +424,11 @@ impl Pass<'_> {
         questions: &Questions,
         objects: &Cached,
     ) -> Observation {
-        let reticent = self.group.memory().reticent.clone();
         let (caches, connections) = (&self.context.caches, &self.group.connections);
         let seen = objects.observation(caches, self.pipeline);
-        let mut seen = observe::ask_all(seen, connections, questions, &reticent).await;
+        let mut seen = observe::ask_all(seen, connections, questions).await;
         {
             let mut memory = self.group.memory();
-            memory.reticent = seen.reticent();
             memory.is_in_reach = seen.is_in_reach();
             memory.is_unresponsive = seen.has_timeouts();
             memory.note_old_pods(&seen);

@@ -293,6 +293,10 @@ fn plan_objects(
     renderer: &impl Render,
     memory: &mut Memory,
 ) -> (Plan, Option<Settled>) {
+    if let Some(why) = halt::unsupported_pods(wanted, seen) {
+        let why = Halt::UnsupportedPods(&why);
+        return (halt(wanted, seen, renderer, why, memory), None);
+    }
     let mut settled = None;
     let Ok(plan) = stages(
         wanted,
@@ -533,7 +537,8 @@ pub fn announce(
     let now = Situation::of(wanted, seen);
     let recorded = situation::positive(seen.status.epoch);
     let mut steps = Vec::new();
-    if now.agreed.is_some_and(|agreed| agreed.epoch > recorded) {
+    let is_managed = halt::unsupported_pods(wanted, seen).is_none();
+    if is_managed && now.agreed.is_some_and(|agreed| agreed.epoch > recorded) {
         let slices = renderer.render_slices(&roles::endpoints(&now));
         steps = master::redirect::steps(&now);
         steps.extend(objects::changes(slices, seen, memory).slices);

@@ -156,9 +156,7 @@ pub(crate) async fn report(
     credentials: &Credentials,
     keys: &BTreeSet<String>,
 ) -> Result<NodeReport, Error> {
-    let fetch = |connection| async move {
-        node::fetch_report(&connection, &credentials.user, keys, &BTreeSet::new()).await
-    };
+    let fetch = |connection| async move { node::fetch_report(&connection, keys).await };
     let pool = Pool::default();
     pool.ask(address, credentials, ANSWER, fetch).await
 }

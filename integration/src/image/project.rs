@@ -10,7 +10,6 @@ use std::{
 
 use anyhow::{Context, Result};
 use pipeline_model::api::image::OPERATOR;
-use serde::Deserialize;
 use tokio::{process::Command, sync::OnceCell};
 
 use super::{
@@ -20,7 +19,6 @@ use super::{
 };
 use crate::{
     bootstrap::{self, DEMO_PROGRAMS},
-    build::source::Source,
     place, process, progress,
 };
 
@@ -125,41 +123,6 @@ pub(crate) async fn release_programs() -> Result<PathBuf> {
     Ok(target.join(TARGET).join("release"))
 }
 
-/// The image of a former commit: with those of the programs that it has, and by the name in its manifest unless `tag` is
-/// another.
-///
-/// # Errors
-/// When they do not compile.
-pub async fn ensure_former(source: &Source, tag: Option<&str>) -> Result<Archive> {
-    let mut command = Command::new("cargo");
-    command
-        .current_dir(&source.folder)
-        .args(["metadata", "--no-deps", "--format-version", "1"]);
-    let tree: Tree = serde_json::from_str(&process::run(&mut command).await?)?;
-    let is_there = |program: &&&str| tree.packages.iter().any(|found| found.name == **program);
-    let programs: Vec<&str> = PROGRAMS.iter().filter(is_there).copied().collect();
-    let folder = compile(&source.folder, &source.build, &programs).await?;
-    let manifest = fs::read_to_string(source.folder.join("example/operator.yaml"))?;
-    let image = manifest
-        .lines()
-        .find_map(|line| line.trim().strip_prefix("image: "));
-    let image = tag
-        .or(image)
-        .context("the manifest of that commit names no image")?;
-    pack(image, read(&folder, &programs)?)
-}
-
-/// What cargo says of a workspace.
-#[derive(Deserialize)]
-struct Tree {
-    packages: Vec<Package>,
-}
-
-#[derive(Deserialize)]
-struct Package {
-    name: String,
-}
-
 /// Makes the image `tag`.
 fn pack(tag: &str, files: Files) -> Result<Archive> {
     let parts: Vec<&[u8]> = files.iter().map(|(_, it)| it.as_slice()).collect();
@@ -230,13 +193,8 @@ pub(crate) async fn development_build(arguments: &[&str]) -> Result<PathBuf> {
 
 async fn compile_own(programs: &[&str]) -> Result<PathBuf> {
     let target = place::folder(place::target()?.join("image"))?;
-    compile(place::workspace(), &target, programs).await
-}
-
-/// Builds programs of the source tree in `folder`; returns the folder they lie in.
-async fn compile(folder: &Path, target: &Path, programs: &[&str]) -> Result<PathBuf> {
-    let mut command = static_build(PROFILE, target, programs);
-    process::by_hand(&mut command).current_dir(folder);
+    let mut command = static_build(PROFILE, &target, programs);
+    process::by_hand(&mut command).current_dir(place::workspace());
     let what = format!("building {}", programs.join(", "));
     progress::step(&what, process::run(&mut command)).await?;
     Ok(target.join(TARGET).join(PROFILE))

@@ -256,7 +256,7 @@ impl Operator {
             Connection::open(server, &self.0, ANSWER).await?,
             BTreeSet::new(),
         );
-        Ok(node::fetch_report(&connection, &self.0.user, &none, &none).await?)
+        Ok(node::fetch_report(&connection, &none).await?)
     }
 
     /// The master that a Duke names.

@@ -12,9 +12,13 @@ use super::{
     remedy, selection, shard,
     situation::Situation,
     status::{self, figures::Figures},
+    step::Step,
 };
 use crate::{
-    controller::{memory::Memory, observe::Observation},
+    controller::{
+        memory::Memory,
+        observe::{DukePod, Observation},
+    },
     kubernetes::kind::{Kind, Object},
 };
 
@@ -33,33 +37,15 @@ pub fn halt(
     let halted = selection::halted(wanted, seen);
     let now = Situation::of(&halted, seen);
     shard::remember(&now, memory);
+    let unsupported = unsupported_pods(wanted, seen);
+    let why = unsupported.as_deref().map_or(why, Halt::UnsupportedPods);
     let mut status = status::halted(&now, why, memory);
     maintenance::suspend(wanted, seen, &mut status);
     remedy::adapt(&halted, &mut status);
-    let kept = renderer.render_kept(&Kept {
-        // What the only pod of a group keeps is in its spec.
-        budget: (halted.data > 1).then(|| disruption::may_be_evicted(&now)),
-        duke_budget_closed: membership::may_be_evicted(&now).err(),
-        tls: settings::encryption::decide(&now),
-    });
-    // A Secret that pods mount is put back.
-    let is_there =
-        |object: &Object| object.kind() == Kind::Secret || seen.live.contains_key(&object.id());
-    let mut objects = renderer.render_slices(&roles::endpoints(&now));
-    objects.extend(kept.into_iter().filter(is_there));
-    objects::retention::share_with_volumes(&now, &mut objects);
-    let changes = objects::changes(objects, seen, memory);
-    let renewals = objects::renewal::steps(&now, &changes, memory);
-    let mut steps = changes.slices;
-    steps.extend(roles::label(&now));
-    steps.extend(changes.others);
-    steps.extend(settings::encryption::steps(&now, memory));
-    steps.extend(external::steps(&now));
-    steps.extend(hostnames::steps_while_halted(&now));
-    if !seeding::is_needed(&now) {
-        steps.extend(master::lists(&now));
-    }
-    steps.extend(renewals);
+    let steps = match why {
+        Halt::UnsupportedPods(_) => Vec::new(),
+        Halt::BadSpec(_) | Halt::Deletion(_) => serve(&now, renderer, memory),
+    };
     check(&now, &steps);
     let requeue = if steps.is_empty() { LATER } else { SOON };
     Plan {
@@ -69,4 +55,60 @@ pub fn halt(
         requeue,
         answers: order::refuse(&now, &why.refusal()),
     }
+}
+
+/// Why this operator cannot manage the group's pods, with the remedy.
+pub(crate) fn unsupported_pods(wanted: &Requirements, seen: &Observation) -> Option<String> {
+    let data = seen.data.iter().map(|pod| &pod.facts);
+    let data = data.filter(|it| !it.has_forwarder && !it.is_over());
+    let is_unsupported = |pod: &&DukePod| pod.answer.given().is_some_and(|it| it.is_unsupported);
+    let dukes = seen
+        .dukes
+        .iter()
+        .filter(is_unsupported)
+        .map(|pod| &pod.facts);
+    let (pod, names) = (&data.chain(dukes).next()?.name, &wanted.names);
+    let mut message = format!(
+        "{pod} comes from a release that this operator cannot manage, so the Services will not follow a failover. \
+         Install the operator of commit e3b53e21, run kubectl pipeline restart {}, and upgrade again",
+        names.pipeline()
+    );
+    if wanted.persists && seen.data.iter().all(|it| it.facts.claim.is_some()) {
+        let [set, dukes] = [names.data(), names.duke()];
+        message = format!(
+            "{message}. If a short outage is acceptable, the group can instead restart from its volumes: \
+             kubectl scale --replicas=0 statefulset/{set} deployment/{dukes}"
+        );
+    }
+    Some(message)
+}
+
+/// The steps that keep a halted group's clients and certificates working.
+fn serve(now: &Situation<'_>, renderer: &impl RenderSlices, memory: &mut Memory) -> Vec<Step> {
+    let (wanted, seen) = (now.wanted, now.seen);
+    let kept = renderer.render_kept(&Kept {
+        // What the only pod of a group keeps is in its spec.
+        budget: (wanted.data > 1).then(|| disruption::may_be_evicted(now)),
+        duke_budget_closed: membership::may_be_evicted(now).err(),
+        tls: settings::encryption::decide(now),
+    });
+    // A Secret that pods mount is put back.
+    let is_there =
+        |object: &Object| object.kind() == Kind::Secret || seen.live.contains_key(&object.id());
+    let mut objects = renderer.render_slices(&roles::endpoints(now));
+    objects.extend(kept.into_iter().filter(is_there));
+    objects::retention::share_with_volumes(now, &mut objects);
+    let changes = objects::changes(objects, seen, memory);
+    let renewals = objects::renewal::steps(now, &changes, memory);
+    let mut steps = changes.slices;
+    steps.extend(roles::label(now));
+    steps.extend(changes.others);
+    steps.extend(settings::encryption::steps(now, memory));
+    steps.extend(external::steps(now));
+    steps.extend(hostnames::steps_while_halted(now));
+    if !seeding::is_needed(now) {
+        steps.extend(master::lists(now));
+    }
+    steps.extend(renewals);
+    steps
 }

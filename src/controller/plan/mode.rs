@@ -40,6 +40,8 @@ pub enum Halt<'a> {
     BadSpec(&'a str),
     /// Its Pipeline was deleted, and another controller's finalizer keeps it. The text is a sentence.
     Deletion(&'a str),
+    /// It has pods of a release that this operator cannot manage, and so gets only a status. The text has the remedy.
+    UnsupportedPods(&'a str),
 }
 
 impl Halt<'_> {
@@ -47,7 +49,9 @@ impl Halt<'_> {
     #[must_use]
     pub fn message(&self) -> &str {
         match self {
-            Self::BadSpec(message) | Self::Deletion(message) => message,
+            Self::BadSpec(message) | Self::Deletion(message) | Self::UnsupportedPods(message) => {
+                message
+            }
         }
     }
 
@@ -55,7 +59,7 @@ impl Halt<'_> {
     pub(super) fn refusal(&self) -> String {
         match self {
             Self::BadSpec(errors) => format!("correct the spec first: {errors}"),
-            Self::Deletion(message) => (*message).to_owned(),
+            Self::Deletion(message) | Self::UnsupportedPods(message) => (*message).to_owned(),
         }
     }
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::{
-    RenderSlices,
+    RenderSlices, halt,
     master::{redirect, roles},
     situation::{Situation, positive},
     status,
@@ -58,6 +58,7 @@ pub(crate) fn plan(
     let recorded = positive(seen.status.epoch);
     // Only the leader bootstraps a generation.
     if !is_agreed(now)
+        || halt::unsupported_pods(now.wanted, seen).is_some()
         || agreed.generation != positive(seen.status.seed_generation)
         || agreed.epoch < recorded
     {

@@ -121,27 +121,15 @@ async fn a_released_group_keeps_its_server_image_through_restarts() {
 }
 
 #[tokio::test]
-async fn dukes_of_the_first_release_get_a_file_they_can_read_until_the_data_pods_change() {
+async fn workloads_that_are_scaled_to_zero_start_with_the_current_templates() {
     let api = cluster(&json!({}));
-    let has_new_lines = || {
-        let objects = api.objects();
-        let files = &objects["/api/v1/namespaces/tea/configmaps/duke-oolong"]["data"];
-        files["duke.conf"].to_string().contains("durability")
-    };
     settle(&version(&api, "duke:1"), &api).await;
-    api.edit(DEPLOYMENT, |object| {
-        let users = json!({ "items": [{ "key": "peer", "path": "peer" }] });
-        object["spec"]["template"]["spec"]["volumes"] =
-            json!([{ "name": "users", "secret": users }]);
-        object["metadata"]["annotations"] = json!({ (label::HASH): "of the first release" });
-    });
+    for path in [DEPLOYMENT, STATEFUL_SET] {
+        api.edit(path, |object| object["spec"]["replicas"] = json!(0));
+    }
     settle(&version(&api, "duke:2"), &api).await;
-    assert_eq!((image(&api), has_new_lines()), (json!("duke:1"), false));
-
-    api.edit(PIPELINE, |object| {
-        object["spec"]["pipeline"] = json!({ "imagePullPolicy": "Always" });
-        object["metadata"]["generation"] = json!(2);
-    });
-    settle(&version(&api, "duke:2"), &api).await;
-    assert_eq!((image(&api), has_new_lines()), (json!("duke:2"), true));
+    assert_eq!(image(&api), "duke:2");
+    let set = &api.objects()[STATEFUL_SET]["spec"];
+    assert_eq!(set["template"]["spec"]["containers"][0]["image"], "duke:2");
+    assert_eq!(set["replicas"], 3);
 }

@@ -333,7 +333,8 @@ impl Group {
         });
         let mut scalars = format!(
             "myid {} memory yes generation 1 current-epoch {epoch} config-epoch {epoch} master-ip {master} \
-             master-port {REDIS_PORT} flags master failover-state none roster 1.1.0 roster-in-force yes nodes-version 1 quorum 2",
+             master-port {REDIS_PORT} flags master failover-state none awaits-request 0 \
+             roster 1.1.0 roster-in-force yes nodes-version 1 quorum 2",
             self.run_id(pod)
         );
         if let Some(shard) = &self.shard {

@@ -3,11 +3,7 @@
 use std::path::Path;
 
 use anyhow::Result;
-use integration::{
-    build::{self, source::Source},
-    image, place, process,
-    scene::Scene,
-};
+use integration::{build, place, process, scene::Scene};
 use tokio::process::Command;
 
 use super::Bed;
@@ -62,11 +58,5 @@ impl Bed {
     pub(crate) async fn uninstall_chart(&self, scene: &Scene) -> Result<()> {
         let words = ["uninstall", RELEASE, "--wait", "-n", &scene.namespace];
         self.helm(place::workspace(), &words).await.map(drop)
-    }
-
-    /// Builds the programs of a former commit, and brings them onto the nodes as the image `name`.
-    pub(crate) async fn load_former(&self, source: &Source, name: &str) -> Result<()> {
-        let image = image::ensure_former(source, Some(name)).await?;
-        self.cluster.load_images(&[image]).await
     }
 }

@@ -1,4 +1,4 @@
-//! A cluster that a released operator created keeps its pods through the upgrade, and then reshards and fails over.
+//! A cluster that a released operator created restarts from its volumes after the upgrade, and then reshards and fails over.
 
 use anyhow::{Result, ensure};
 use integration::{cluster::operator, image::released::FOURTH, scene::volumes};
@@ -17,10 +17,8 @@ async fn from_e84b0af0_with_two_shards() -> Result<()> {
     Box::pin(under_release(FOURTH, async |bed| {
         let demo = Sharded::begin(bed, "released-shards", &spec).await?;
         step("create", demo.fill(SMALL)).await?;
+        step("operator upgrade", Box::pin(upgrade(&demo))).await?;
         let mut writers = step("start the writer", demo.start_writers(&programs)).await?;
-        demo.planned(&mut writers, "operator upgrade", Box::pin(upgrade(&demo)))
-            .await?;
-        // The new shard runs the current Duke and agent, and receives its slots from released ones.
         demo.planned(&mut writers, "add a shard", demo.scale(3))
             .await?;
         demo.crash(&mut writers, "kill a master", demo.kill_master(0))
@@ -35,7 +33,7 @@ async fn upgrade(demo: &Sharded<'_>) -> Result<()> {
     let before = identities(demo).await?;
     operator::install(demo.bed.cluster()).await?;
     for shard in [0, 1] {
-        demo.shard_reports(shard, &["UpdateAvailable"]).await?;
+        demo.shard_reports(shard, &["UnsupportedPods"]).await?;
     }
     demo.bed.quiet(&demo.scene).await?;
     let after = identities(demo).await?;
@@ -43,7 +41,13 @@ async fn upgrade(demo: &Sharded<'_>) -> Result<()> {
         before == after,
         "the upgrade changed {before:?} to {after:?}"
     );
-    Ok(())
+    for name in ["demo-s0", "demo-s1"] {
+        let remedy =
+            format!("scale --replicas=0 statefulset/pipeline-{name} deployment/duke-{name}");
+        demo.kubectl(&remedy).await?;
+    }
+    demo.settled().await?;
+    demo.has_kept().await
 }
 
 /// The slot map, the pods and PVCs, and the servers' node IDs, which change with each start.

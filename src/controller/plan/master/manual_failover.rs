@@ -20,7 +20,7 @@ const WHAT: &str = "the master is down and spec.automaticFailover is false";
 /// What a user has to do, if the Dukes could replace a failed master and wait for a request.
 pub(crate) fn awaited_request(now: &Situation<'_>) -> Option<String> {
     let is_down = now.has_majority() && now.master_is_down() && !now.is_failing_over();
-    let is_awaited = is_down && now.remembering().any(|(_, duke)| duke.awaits_request());
+    let is_awaited = is_down && now.remembering().any(|(_, duke)| duke.awaits_request);
     let name = now.wanted.names.pipeline();
     is_awaited
         .then(|| format!("{WHAT}; to promote a replica, run kubectl pipeline switchover {name}"))

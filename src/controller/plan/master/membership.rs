@@ -228,17 +228,13 @@ pub fn dukes_are_updated(now: &Situation<'_>, deployment: Option<&Deployment>) -
     })
 }
 
-/// Whether an update may replace all Dukes at once. Either they have no election state, or they are of the first release and
-/// cannot pass it on to later Dukes. The operator then bootstraps the new Dukes with the running master.
+/// Whether an update may replace all Dukes at once, because they have no election state.
 pub(crate) fn may_replace_all(now: &Situation<'_>) -> bool {
     if now.wanted.dukes == 0 {
         // The API server refuses a strategy that may replace no pod.
         return false;
     }
-    now.is_fresh()
-        || now.is_following()
-        || now.cannot_be_seeded()
-        || now.answering().any(|(_, duke)| duke.is_legacy())
+    now.is_fresh() || now.is_following() || now.cannot_be_seeded()
 }
 
 /// How many Dukes there should be for the moment: on the way down one less at a time, so that the

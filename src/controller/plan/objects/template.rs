@@ -19,7 +19,6 @@ use kube::ResourceExt as _;
 use serde::Serialize;
 use serde_json::Value;
 
-use super::legacy;
 use crate::{
     api::label::{GROWN_MEMORY, HASH, MADE_FOR, RESTARTED_AT, TEMPLATE},
     controller::{observe::Observation, plan::pods::growth},
@@ -47,8 +46,7 @@ pub fn keep(renews: bool, objects: &mut [Object], seen: &Observation) -> Vec<Kin
                 Some(then) => then == asked,
                 None => seen.status.observed_generation == seen.spec_generation,
             })
-            // Agents cannot log in to such Dukes, so new data pods need new Dukes. The StatefulSet is rendered first.
-            .filter(|live| !legacy::runs_legacy_dukes(live) || behind.contains(&Kind::StatefulSet));
+            .filter(|live| has_pods(live));
         let rendered = value(drawn);
         let text = rendered.to_string();
         // The usual case needs no parsing: the live object has the template that is rendered now.
@@ -78,8 +76,13 @@ pub fn keep(renews: bool, objects: &mut [Object], seen: &Observation) -> Vec<Kin
         let text = kept.as_ref().map_or(text, |kept| value(kept).to_string());
         set(object, kept, text);
     }
-    legacy::restrict_duke_config(objects);
     behind
+}
+
+/// A workload that is scaled to zero needs no pinned template, because a new one restarts nothing.
+fn has_pods(live: &Object) -> bool {
+    let of_dukes = live.downcast::<Deployment>().map(|it| it.spec.replicas);
+    of_dukes.or_else(|| Some(live.downcast::<StatefulSet>()?.spec.replicas)) != Some(Some(0))
 }
 
 /// The desired template as JSON, if it differs from the one that was last written.

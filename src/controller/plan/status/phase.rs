@@ -26,6 +26,9 @@ pub(super) fn summary(
             format!("SpecAccepted: {errors}"),
         ),
         Some(Halt::Deletion(message)) => (Phase::Deleting, Reason::Blocked, message.to_owned()),
+        Some(Halt::UnsupportedPods(message)) => {
+            (Phase::Degraded, Reason::UnsupportedPods, message.to_owned())
+        }
         None if now.mode().activity == Activity::Hibernating => hibernation(now),
         None => {
             verdicts.retain(|it| it.kind.rank().is_some());

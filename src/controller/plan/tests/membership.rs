@@ -357,17 +357,3 @@ fn dukes_that_no_node_has_room_for_change_neither_the_quorum_nor_a_replacement()
     let steps = told(&mut scene, "TellRoster");
     assert_eq!(steps[0], "TellRoster 10.0.1.1 1.2: 2 of id0 id1 id3");
 }
-
-#[test]
-fn dukes_of_the_first_release_are_left_alone_until_one_is_replaced() {
-    let mut scene = Scene::settled(3, 3);
-    for index in 0..3 {
-        let report = scene.report(index);
-        report.electors.clear();
-        *report = report.clone().into_legacy();
-    }
-    assert_eq!(scene.steps(), [""; 0]);
-    scene.seen.dukes.remove(2);
-    scene.seen.dukes.push(duke_pod(3));
-    assert_eq!(told(&mut scene, "TellRoster").len(), 3);
-}

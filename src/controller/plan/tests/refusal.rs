@@ -102,3 +102,27 @@ fn a_pipeline_that_a_finalizer_keeps_is_served_and_says_so() {
     assert_eq!(plan.status.phase, Some(Phase::Deleting));
     assert_eq!(plan.status.phase_reason.as_deref(), Some(why.message()));
 }
+
+#[test]
+fn a_group_with_a_pod_of_an_unsupported_release_gets_only_a_status() {
+    for is_duke in [false, true] {
+        let mut scene = Scene::settled(3, 3);
+        // Otherwise the labels would follow this failover.
+        scene.data(0, blank());
+        scene.data(1, master(100));
+        scene.data(2, follower(1, 100));
+        scene.dukes_know(1, 1, 7);
+        scene.report(0).is_unsupported = is_duke;
+        scene.pod(2).facts.has_forwarder = is_duke;
+        for plan in [scene.plan(), scene.refuse()] {
+            assert_eq!(lines(&plan), [""; 0]);
+            assert_eq!(plan.status.phase, Some(Phase::Degraded));
+            let message = plan.status.phase_reason.unwrap();
+            assert!(
+                message.contains("kubectl pipeline restart tea"),
+                "{message}"
+            );
+            assert!(!message.contains("kubectl scale"), "it has no volumes");
+        }
+    }
+}

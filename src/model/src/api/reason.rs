@@ -152,6 +152,8 @@ reasons! {
         Action("Revert the image. For Valkey, [use a standby](redis-to-valkey.md)");
     MemoryLimitTooLow: User, Warning, "The data does not fit the new limit", Action("Raise it, with any `growTo.memory`, or delete keys");
     DirectiveRefused: User, WarningIfFalse, "A server rejected a directive", Action("Correct it");
+    UnsupportedPods: User, NoEvent, "The group has pods from before commit e64697aa, and the operator leaves it untouched",
+        Action("[Update the pods](upgrades.md#pods-that-are-too-old)");
     Blocked: UserOrItself, WarningIfFalse, "An API request was rejected, [new pods would \
         be](operations.md#changes-that-kubernetes-would-reject), or a storage change, scale-up or hibernation cannot proceed",
         Action("Follow the message; check quotas, webhooks and RBAC");
@@ -217,7 +219,7 @@ reasons! {
     AboveRequest: Itself, Warning, "The data exceeds the memory request of pods without a limit", RESIZE;
     SpecWarning: Itself, Warning, "The spec has a likely mistake, such as a bare `auth:` or `tls:`",
         Caution("Follow the message of `SpecAccepted`");
-    NoClientLimit: Itself, Warning, "Clients' buffers have no limit", Caution("Set [`clientsPercent`](earlier-builds.md#from-85a70445)");
+    NoClientLimit: Itself, Warning, "Clients' buffers have no limit", Caution("Set [`clientsPercent`](overload.md#client-memory)");
     ClientsDisconnected: Itself, Warning, "The master disconnected clients at a buffer limit recently",
         Caution("Fix the client, or [raise the limit](overload.md#client-memory)");
     DiskLow: Itself, Warning, "A data directory or its node's disk is [almost full](overload.md#disk-space)",

@@ -20,7 +20,6 @@ pub use self::known_node::KnownNode;
 use super::{Connection, Credentials, Error};
 
 mod known_node;
-mod legacy;
 pub mod slots;
 
 /// The name under which clients know the group's master.
@@ -28,7 +27,7 @@ pub const MASTER_NAME: &str = "mymaster";
 
 /// Where a member's row says whether the Duke finds it `up` or `down`.
 const MEMBER_STATE: usize = 3;
-/// Where a member's row says why the Duke's login is refused there. Older Dukes' rows end before.
+/// Where a member's row says why the Duke's login is refused there.
 const MEMBER_REFUSAL: usize = 5;
 
 /// A Duke as the whole group names it.
@@ -86,6 +85,7 @@ impl Roster {
 
 /// What `DUKE STATUS` says.
 #[derive(Clone, Debug, Eq, PartialEq, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 pub struct DukeReport {
     /// The Duke's run id.
     pub id: String,
@@ -101,6 +101,10 @@ pub struct DukeReport {
     pub master: Option<SocketAddr>,
     /// Sentinel's flags of the master (`s_down`, `o_down`, `failover_in_progress`, …).
     pub flags: Vec<String>,
+    /// Whether it could replace the failed master, but waits for a request.
+    pub awaits_request: bool,
+    /// Whether it is of a release that this operator cannot manage.
+    pub is_unsupported: bool,
     /// Where a failover stands, `none` when there is none.
     pub failover_state: String,
     /// The list of Dukes by which it votes.
@@ -111,7 +115,7 @@ pub struct DukeReport {
     /// force. None before it was told, or if it does not know them.
     pub electors: Vec<String>,
     /// The list before and its Dukes, as long as this one is not known to be in force. Nothing if the Duke does not know
-    /// them, or is too old to say.
+    /// them.
     pub former: Option<(Version, Vec<Member>)>,
     /// The number of its list of data nodes.
     pub nodes_version: u64,
@@ -123,8 +127,7 @@ pub struct DukeReport {
     pub lost_members: Vec<SocketAddr>,
     /// The data nodes it was told of.
     pub nodes: Vec<KnownNode>,
-    /// Why there is no master or no promotion now; empty if there is nothing to say, or if the Duke is too
-    /// old to say.
+    /// Why there is no master or no promotion now; empty if there is nothing to say.
     pub reason: String,
     /// Members, by their run ids, where its login is refused, and in which words.
     pub refused_by: BTreeMap<String, String>,
@@ -132,7 +135,7 @@ pub struct DukeReport {
     pub settings: BTreeMap<String, String>,
     /// The file of the certificate that it has read; empty if it speaks no TLS.
     pub certificate: String,
-    /// What tells the passwords that it has read from others; empty if it is too old to say.
+    /// What tells the passwords that it has read from others.
     pub passwords: String,
     /// How the master came about, if this Duke made it and has not been started anew since.
     pub account: Option<Account>,
@@ -177,12 +180,6 @@ impl DukeReport {
         self.is_failing_over() && !matches!(&self.failover_state[..], "none" | "wait_start")
     }
 
-    /// Whether it could replace the failed master, but waits for a request.
-    #[must_use]
-    pub fn awaits_request(&self) -> bool {
-        self.flags.iter().any(|flag| flag == AWAITS_REQUEST)
-    }
-
     /// Whether this Duke holds the master for dead, alone or with others.
     #[must_use]
     pub fn holds_master_down(&self) -> bool {
@@ -191,17 +188,8 @@ impl DukeReport {
     }
 }
 
-/// The field, and our flag, of a Duke that waits for a request to fail over.
-pub const AWAITS_REQUEST: &str = "awaits-request";
-
-fn read_flags(flags: &str, awaits_request: &str, reason: &str) -> Vec<String> {
-    let awaits = match awaits_request {
-        "" => legacy::awaits_request(reason),
-        given => matches!(given, "1" | "yes"),
-    };
-    let flags = flags.split(',').chain(awaits.then_some(AWAITS_REQUEST));
-    flags.map(str::to_owned).collect()
-}
+/// The field of a Duke that waits for a request to fail over. Every supported Duke reports it.
+const AWAITS_REQUEST: &str = "awaits-request";
 
 /// An order to seed a group: all it has to know to have memory.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -238,8 +226,7 @@ pub async fn tell_roster(
     command.arg("ROSTER").arg(roster.generation);
     command.arg(roster.number);
     add_members(&mut command, roster.quorum, &roster.members);
-    let fallback = |duke: &DukeReport| legacy::members(duke, roster.quorum, &roster.members);
-    order_or(address, credentials, &command, fallback, limit).await
+    order(address, credentials, &command, limit).await
 }
 
 fn add_members(command: &mut redis::Cmd, quorum: u32, members: &[Member]) {
@@ -265,8 +252,7 @@ pub async fn tell_nodes(
     for node in nodes {
         command.arg(node.to_string());
     }
-    let fallback = |_: &DukeReport| vec![legacy::nodes(nodes)];
-    order_or(address, credentials, &command, fallback, limit).await
+    order(address, credentials, &command, limit).await
 }
 
 /// Replaces the addresses that a Duke returns on its external port.
@@ -305,11 +291,8 @@ pub async fn seed(
         .arg(seed.master.ip().to_string())
         .arg(seed.master.port())
         .arg(seed.epoch);
-    let short = command.clone();
     add_members(&mut command, quorum, members);
-    let fallback =
-        |duke: &DukeReport| [legacy::members(duke, quorum, members), vec![short]].concat();
-    order_or(address, credentials, &command, fallback, limit).await
+    order(address, credentials, &command, limit).await
 }
 
 /// Changes one Sentinel setting of a living Duke.
@@ -331,8 +314,6 @@ pub async fn set(
 /// Asks a Duke to move the master away from a server: to a second one, or to whoever is best. Where another one than
 /// the first is master already, nothing happens.
 ///
-/// A Duke of a version that does not know this order is asked for a failover instead, if anybody will do.
-///
 /// # Errors
 /// When it cannot be reached or cannot do it now (`NOGOODSLAVE`, `INPROG`, `NOMAJORITY`).
 pub async fn hand_over(
@@ -350,11 +331,6 @@ pub async fn hand_over(
     let refusal = asked.as_ref().err().and_then(Error::answer);
     match refusal {
         Some(text) if text.starts_with("NOTMASTER") => Ok(()),
-        Some(text) if text.contains("unknown subcommand") && to.is_none() => {
-            let mut command = cmd("SENTINEL");
-            command.arg("FAILOVER").arg(MASTER_NAME);
-            order(address, credentials, &command, limit).await
-        }
         Some(_) | None => asked,
     }
 }
@@ -367,29 +343,6 @@ async fn order(
 ) -> Result<(), Error> {
     let connection = Connection::open(address, credentials, limit).await?;
     connection.ask::<()>(command).await
-}
-
-/// Sends `command`. If a [legacy] Duke rejects it, sends the commands of `fallback` instead.
-async fn order_or(
-    address: SocketAddr,
-    credentials: &Credentials,
-    command: &redis::Cmd,
-    fallback: impl FnOnce(&DukeReport) -> Vec<redis::Cmd>,
-    limit: Duration,
-) -> Result<(), Error> {
-    let connection = Connection::open(address, credentials, limit).await?;
-    let outcome = connection.ask::<()>(command).await;
-    let refusal = outcome.as_ref().err().and_then(Error::answer);
-    if refusal.is_some_and(|text| text.starts_with("ERR"))
-        && let Ok(duke) = fetch_report(&connection).await
-        && duke.is_legacy()
-    {
-        for command in fallback(&duke) {
-            connection.ask::<()>(&command).await?;
-        }
-        return Ok(());
-    }
-    outcome
 }
 
 /// Reads the flat key–value array of `DUKE STATUS`.
@@ -446,14 +399,16 @@ fn read_status(answer: &Value) -> Result<DukeReport, String> {
     let members = rows(fields.get("members").copied())?;
     let former = read_members(&rows(fields.get("former-members").copied())?)?;
     let former_version = version(&word("former-roster")?)?;
-    let report = DukeReport {
+    Ok(DukeReport {
         id: word("myid")?,
         memory: word("memory")? == "yes",
         generation: number("generation")?,
         current_epoch: number("current-epoch")?,
         config_epoch: number("config-epoch")?,
         master,
-        flags: read_flags(&word("flags")?, &word(AWAITS_REQUEST)?, &word("reason")?),
+        flags: word("flags")?.split(',').map(str::to_owned).collect(),
+        awaits_request: word(AWAITS_REQUEST)? == "1",
+        is_unsupported: !fields.contains_key(AWAITS_REQUEST),
         failover_state: word("failover-state")?,
         version: version(&word("roster")?)?,
         in_force: word("roster-in-force")? == "yes",
@@ -477,11 +432,7 @@ fn read_status(answer: &Value) -> Result<DukeReport, String> {
         account: read_account(&word("made-because")?, fields.get("made-within").copied())?,
         given_up_bytes: word("given-up-bytes")?.parse().ok(),
         external: fields.get("external").copied().map(read_external),
-    };
-    if fields.contains_key("size") && !fields.contains_key("roster") {
-        return Ok(report.into_legacy());
-    }
-    Ok(report)
+    })
 }
 
 /// Skips unreadable rows, which the next plan then replaces.

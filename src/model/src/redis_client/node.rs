@@ -343,36 +343,23 @@ fn followers(info: &Info) -> Vec<Follower> {
 
 /// Asks a node for its role, its data, the given configuration keys, and who may log in.
 ///
-/// `own` is the user that the connection is logged in as. The processes in `reticent` are known not to tell who may log
-/// in, and are not asked: servers log each command that they deny.
-///
 /// # Errors
 /// When the connection breaks, or an answer does not come in time.
 pub async fn fetch_report(
     connection: &Connection,
-    own: &str,
     keys: &BTreeSet<String>,
-    reticent: &BTreeSet<String>,
 ) -> Result<NodeReport, Error> {
     let (info, acl) = (cmd("INFO"), client_access::list_command());
     let config = cmd("CONFIG").arg("GET").arg(keys).to_owned();
     let mut commands = vec![&info];
     commands.extend((!keys.is_empty()).then_some(&config));
-    // Otherwise only the reply to INFO shows whether this process may be asked.
-    commands.extend(reticent.is_empty().then_some(&acl));
+    commands.push(&acl);
     let mut replies = connection.ask_all(&commands).await?;
     let mut report = complete_report(connection, replies.parse()?).await?;
     if !keys.is_empty() {
         report.config = directives(replies.parse()?);
     }
-    if !reticent.contains(&report.run_id) {
-        let listed = if reticent.is_empty() {
-            replies.parse()
-        } else {
-            connection.ask(&acl).await
-        };
-        report.logins = client_access::logins(connection, own, listed).await?;
-    }
+    report.logins = client_access::logins(connection, replies.parse()).await?;
     // A server that lists its users has also granted the right to this.
     if report.logins.is_some() {
         connection.exempt_from_eviction().await?;

@@ -1,10 +1,12 @@
-//! A group with volumes that a released operator created survives the upgrade, a restart and a failover, and then a rollback.
+//! A group with volumes that a released operator created survives the upgrade, a restart and a failover.
+//!
+//! The operator leaves pods from before e64697aa untouched. The tests of those releases follow a remedy from the status.
 
 use anyhow::{Context, Result, ensure};
 use integration::{
     client::run::Writer,
     cluster::operator,
-    image::released::{FIFTH, FIRST, FOURTH, Release, SECOND},
+    image::released::{FIFTH, FIRST, FOURTH, Release, SECOND, SIXTH},
     process, progress,
     scene::{PodView, patiently, volumes},
 };
@@ -30,7 +32,7 @@ const COUNT: &str = "local n = 0 for i = 1, ARGV[1] do if redis.call('GET', 'kep
 #[tokio::test(flavor = "multi_thread")]
 async fn from_33a9d1b() -> Result<()> {
     let spec = json!({ "pipeline": { "storage": volumes("64Mi") } });
-    upgrade_from(FIRST, &spec, "pipeline-demo-master").await
+    restart_from_volumes(FIRST, &spec, "pipeline-demo-master").await
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -40,30 +42,40 @@ async fn from_a6b0c5f1_with_password_and_tls() -> Result<()> {
         "auth": {}, "tls": { "plaintext": "Allowed" },
         "pipeline": { "storage": volumes("64Mi"), "customConfig": ["appendonly yes"] },
     });
-    upgrade_from(SECOND, &spec, "pipeline-demo").await
+    restart_from_volumes(SECOND, &spec, "pipeline-demo").await
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn from_e84b0af0_and_back_with_synchronous_replication() -> Result<()> {
+async fn from_e84b0af0_with_synchronous_replication() -> Result<()> {
     let spec = json!({ "durability": "Synchronous", "pipeline": { "storage": volumes("64Mi") } });
     Box::pin(under_release(FOURTH, async |bed| {
         let group = Group::begin(bed, "released", &spec).await?;
         let test = Upgrade::fill(&group, false).await?;
-        Box::pin(test.upgrade(FOURTH, "pipeline-demo")).await?;
-        Box::pin(test.roll_back(FOURTH, "pipeline-demo")).await?;
-        progress::step("second operator upgrade", test.upgrade_operator()).await?;
+        let writers = test.start_writers("pipeline-demo").await?;
+        Box::pin(test.restart_under_e3b53e21()).await?;
+        progress::step("operator upgrade", test.upgrade_operator()).await?;
+        stop_writers(writers).await?;
+        progress::step("failover after the upgrade", test.fail_over()).await?;
         group.end().await
     }))
     .await
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn from_e64697aa_with_hostnames() -> Result<()> {
+async fn from_e64697aa_and_back_with_hostnames() -> Result<()> {
     let spec = json!({
         "discovery": { "announce": "Hostname" }, "networking": { "clusterDomain": "cluster.local" },
         "maintenance": { "growTo": { "storage": "128Mi" } }, "pipeline": { "storage": volumes("64Mi") },
     });
-    upgrade_from(FIFTH, &spec, "pipeline-demo").await
+    Box::pin(under_release(FIFTH, async |bed| {
+        let group = Group::begin(bed, "released", &spec).await?;
+        let test = Upgrade::fill(&group, false).await?;
+        Box::pin(test.upgrade(FIFTH)).await?;
+        Box::pin(test.roll_back(FIFTH)).await?;
+        progress::step("second operator upgrade", test.upgrade_operator()).await?;
+        group.end().await
+    }))
+    .await
 }
 
 /// Replaces the cluster's operator with that of `release`, and runs `test`, which upgrades it.
@@ -88,12 +100,35 @@ async fn apply_manifest(bed: &Bed, release: Release) -> Result<()> {
     Ok(())
 }
 
+/// Installs the operator of `release` over another one.
+async fn install(bed: &Bed, release: Release) -> Result<()> {
+    bed.cluster().load_images(&[release.image().await?]).await?;
+    apply_manifest(bed, release).await?;
+    let (name, namespace) = operator::DEPLOYMENT;
+    let rollout = ["rollout", "status", "deployment", name, "-n", namespace];
+    let words = [&rollout[..], &["--timeout=5m"]].concat();
+    bed.kubectl(&words).await.map(drop)
+}
+
 /// `service` is a Service that leads to the master in that release.
-async fn upgrade_from(release: Release, spec: &Value, service: &str) -> Result<()> {
+async fn restart_from_volumes(release: Release, spec: &Value, service: &str) -> Result<()> {
     Box::pin(under_release(release, async |bed| {
         let group = Group::begin(bed, "released", spec).await?;
         let test = Upgrade::fill(&group, spec.get("auth").is_some()).await?;
-        Box::pin(test.upgrade(release, service)).await?;
+        progress::step("failover before the upgrade", test.fail_over()).await?;
+        let writers = test.start_writers(service).await?;
+        progress::step("refusal", Box::pin(test.is_refused())).await?;
+        stop_writers(writers).await?;
+        let remedy = "scale --replicas=0 statefulset/pipeline-demo deployment/duke-demo";
+        group.says(&[remedy], SETTLE).await?;
+        let pods = test.pods().await?;
+        test.kubectl(&remedy.split(' ').collect::<Vec<_>>()).await?;
+        progress::step("start from the volumes", test.are_replaced(&pods)).await?;
+        test.dukes_run(OPERATOR).await?;
+        let writers = test.start_writers(service).await?;
+        progress::step("rolling restart", test.restart()).await?;
+        stop_writers(writers).await?;
+        progress::step("failover after the upgrade", test.fail_over()).await?;
         group.end().await
     }))
     .await
@@ -132,9 +167,9 @@ impl<'a> Upgrade<'a> {
     }
 
     /// Replaces the operator of `release`, and then the pods.
-    async fn upgrade(&self, release: Release, service: &str) -> Result<()> {
+    async fn upgrade(&self, release: Release) -> Result<()> {
         progress::step("failover before the upgrade", self.fail_over()).await?;
-        let writers = self.start_writers(service).await?;
+        let writers = self.start_writers("pipeline-demo").await?;
         progress::step("operator upgrade", self.upgrade_operator()).await?;
         progress::step("loss of two old pods", self.lose_pods()).await?;
         self.dukes_run(&release.tag()).await?;
@@ -145,28 +180,42 @@ impl<'a> Upgrade<'a> {
     }
 
     /// Returns a group with this tree's pods and stored state to the CRD, operator and pods of `release`.
-    async fn roll_back(&self, release: Release, service: &str) -> Result<()> {
-        let bed = self.group.bed;
-        let install = Box::pin(async {
-            apply_manifest(bed, release).await?;
-            let (name, namespace) = operator::DEPLOYMENT;
-            let rollout = ["rollout", "status", "deployment", name, "-n", namespace];
-            bed.kubectl(&[&rollout[..], &["--timeout=5m"]].concat())
-                .await?;
-            anyhow::Ok(())
-        });
+    async fn roll_back(&self, release: Release) -> Result<()> {
+        let install = Box::pin(install(self.group.bed, release));
         progress::step("operator rollback", self.replace_operator(install)).await?;
         self.dukes_run(OPERATOR).await?;
-        // The release relies on readiness to take a restarted server out of the master Service.
-        let format = "jsonpath={.spec.publishNotReadyAddresses}";
-        let words = ["get", "service", service, "-o", format];
-        let publishes = self.kubectl(&words).await?;
-        ensure!(publishes.is_empty(), "{service} still ignores readiness");
         progress::step("failover after the rollback", self.fail_over()).await?;
-        let writers = self.start_writers(service).await?;
+        let writers = self.start_writers("pipeline-demo").await?;
         progress::step("rolling restart to the old pods", self.restart()).await?;
         self.dukes_run(&release.tag()).await?;
         stop_writers(writers).await
+    }
+
+    /// Checks that this tree's operator writes only the status of a group with old pods.
+    async fn is_refused(&self) -> Result<()> {
+        let format = "jsonpath={.items[*].metadata.resourceVersion}";
+        let words = [
+            "get",
+            "pods,services,secrets,configmaps,statefulsets,deployments",
+            "-o",
+            format,
+        ];
+        let before = self.kubectl(&words).await?;
+        operator::install(self.group.bed.cluster()).await?;
+        self.group.says(&["UnsupportedPods"], SETTLE).await?;
+        self.group.bed.quiet(&self.group.scene).await?;
+        let after = self.kubectl(&words).await?;
+        ensure!(before == after, "the versions {before} became {after}");
+        Ok(())
+    }
+
+    /// Follows the remedy that needs no outage.
+    async fn restart_under_e3b53e21(&self) -> Result<()> {
+        progress::step("refusal", Box::pin(self.is_refused())).await?;
+        self.group.says(&["commit e3b53e21"], SETTLE).await?;
+        Box::pin(install(self.group.bed, SIXTH)).await?;
+        progress::step("rolling restart under e3b53e21", self.restart()).await?;
+        self.dukes_run(&SIXTH.tag()).await
     }
 
     async fn eval(&self, pod: &str, script: &str) -> Result<String> {

@@ -13,7 +13,7 @@ use crate::{
         plan::tests::scene::{Scene, blank, follower, lines, orphan, syncing},
     },
     kubernetes::backoff::Refusal,
-    redis_client::{duke::AWAITS_REQUEST, node::LastSave},
+    redis_client::node::LastSave,
 };
 
 mod admission;
@@ -410,7 +410,7 @@ fn without_automatic_failover_the_dukes_act_on_a_switchover_request() {
     let mut scene = failed_master();
     for index in 0..3 {
         let duke = scene.report(index);
-        duke.flags = vec!["o_down".to_owned(), AWAITS_REQUEST.to_owned()];
+        (duke.flags, duke.awaits_request) = (vec!["o_down".to_owned()], true);
         duke.reason = "the master is down and automatic failover is off".to_owned();
     }
     let (reason, _, phase) = scene.said(ConditionType::MasterAvailable);

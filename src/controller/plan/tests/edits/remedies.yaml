@@ -61,6 +61,8 @@
   spec: { pipeline: { storage: null } }
   cause: [deletePods: "", reconcile: 15, write, switchover]
   remedies: [[follow: annotate]]
+- reason: UnsupportedPods
+  test: integration/tests/cluster/installation/upgrade/released.rs::from_33a9d1b
 - reason: NeedsDecision
   test: integration/tests/cluster/failover/confirmed.rs::a_person_decides_when_too_few_are_left_that_confirmed_writes
 - reason: WaitingForReplicas

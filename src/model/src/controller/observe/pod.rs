@@ -10,6 +10,7 @@ use k8s_openapi::{
 use kube::ResourceExt as _;
 
 use super::{resize, restart, trouble};
+use crate::render::agent::{self, installer};
 use crate::{
     api::{AGENT_PORT, DUKE_READY_PORT, label, names::DATA_VOLUME, quantity},
     kubernetes::pod::{is_terminated, main_status},
@@ -51,6 +52,7 @@ pub enum Hindrance {
 
 /// The facts of one pod.
 #[derive(Clone, Debug, Eq, PartialEq)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 pub struct PodFacts {
     /// Its name.
     pub name: String,
@@ -96,8 +98,10 @@ pub struct PodFacts {
     pub claim_awaited_since: Option<Timestamp>,
     /// When its kubelet was last asked to renew its files.
     pub files_requested: Option<Timestamp>,
-    /// Whether its kubelet probes it by TLS. The agents of pods that earlier versions made speak none at their port.
+    /// Whether its kubelet probes it by TLS. A pod from before TLS was enabled has no certificate.
     pub is_probed_by_tls: bool,
+    /// Whether its `installer` container mounts the agent's Secret, as in every data pod that this operator can manage.
+    pub has_forwarder: bool,
     /// The memory limit of its main container, in bytes.
     pub memory_limit: Option<u64>,
     /// When its main container ended, if its latest end was an OOM kill.
@@ -160,6 +164,7 @@ impl PodFacts {
             claim_awaited_since: trouble::claim_awaited_since(pod),
             files_requested: requested.and_then(|time| time.parse().ok()),
             is_probed_by_tls: is_probed_by_tls(pod),
+            has_forwarder: has_forwarder(pod),
             memory_limit: main_spec(pod)
                 .and_then(|main| quantity::memory(main.resources.as_ref()?.limits.as_ref()))
                 .map(|requested| resize::memory_limit(pod, requested)),
@@ -228,6 +233,15 @@ fn oom_killed_at(status: &ContainerStatus) -> Option<Timestamp> {
     let mut ends = both.filter_map(|state| state.terminated.as_ref());
     let killed = ends.find(|end| end.reason.as_deref() == Some("OOMKilled"))?;
     Some(killed.finished_at.as_ref()?.0)
+}
+
+fn has_forwarder(pod: &Pod) -> bool {
+    let mut containers = pod.spec.iter().flat_map(|spec| &spec.containers);
+    let installer = containers.find(|it| it.name == installer::NAME);
+    let mut mounts = installer
+        .into_iter()
+        .flat_map(|it| it.volume_mounts.iter().flatten());
+    mounts.any(|it| it.name == agent::NAME)
 }
 
 fn is_probed_by_tls(pod: &Pod) -> bool {

@@ -7,9 +7,9 @@ use crate::redis_client::node::NOWHERE;
 
 /// Where a node's row names its process.
 const RUN_ID: usize = 8;
-/// Where it says why the Duke's login is refused there. Older Dukes' rows end before.
+/// Where it says why the Duke's login is refused there.
 const REFUSAL: usize = 9;
-/// Where it says whether that process has caught up. Older Dukes' rows end before.
+/// Where it says whether that process has caught up.
 const CAUGHT_UP: usize = 10;
 
 /// A data node as one Duke sees it; the role fields are the node's own words.
@@ -25,8 +25,7 @@ pub struct KnownNode {
     pub master_host: String,
     /// The port it follows, 0 if none.
     pub master_port: u16,
-    /// Why the Duke's login is refused there, in the server's words; empty if it is not, or if the Duke
-    /// is too old to say.
+    /// Why the Duke's login is refused there, in the server's words; empty if it is not.
     pub refusal: String,
     /// The run id of its process, if the Duke has seen that as master or caught up with the master.
     pub caught_up: Option<String>,

@@ -203,7 +203,7 @@ async fn asked_to_hand_over(refusal: &'static str) -> (Result<(), Error>, Vec<St
 }
 
 #[tokio::test]
-async fn a_master_is_moved_by_the_order_that_a_duke_knows() {
+async fn a_switchover_succeeds_also_if_the_master_has_already_moved() {
     let (ended, asked) = asked_to_hand_over("+OK\r\n").await;
     assert_eq!((ended, asked), (Ok(()), vec!["HANDOVER".to_owned()]));
     let (ended, asked) = asked_to_hand_over("-NOTMASTER 10.0.0.2:6379 is the master\r\n").await;
@@ -217,22 +217,24 @@ async fn a_master_is_moved_by_the_order_that_a_duke_knows() {
             .starts_with("NOGOODSLAVE")
     );
     assert_eq!(asked, ["HANDOVER"]);
-    let former = "-ERR unknown subcommand 'HANDOVER'. Try DUKE STATUS.\r\n";
-    let (ended, asked) = asked_to_hand_over(former).await;
-    assert_eq!(ended, Ok(()));
-    assert_eq!(asked, ["HANDOVER", "FAILOVER"]);
 }
 
 #[test]
-fn a_duke_awaits_a_request_by_its_field_or_by_the_released_wording() {
-    let released = "the master is down and automatic failover is off: request a switchover";
-    for (field, reason, expected) in [
-        ("1", "", true),
-        ("0", released, false),
-        ("", released, true),
-        ("", "", false),
+fn a_duke_that_cannot_await_a_request_is_unsupported() {
+    for (field, expected) in [
+        (None, (false, true)),
+        (Some("0"), (false, false)),
+        (Some("1"), (true, false)),
     ] {
-        let flags = read_flags("master", field, reason);
-        assert_eq!(flags.contains(&AWAITS_REQUEST.to_owned()), expected);
+        let Value::Array(mut items) = status("10.0.0.1") else {
+            unreachable!()
+        };
+        items.extend(
+            field
+                .into_iter()
+                .flat_map(|it| [bulk(AWAITS_REQUEST), bulk(it)]),
+        );
+        let report = read_status(&Value::Array(items)).unwrap();
+        assert_eq!((report.awaits_request, report.is_unsupported), expected);
     }
 }

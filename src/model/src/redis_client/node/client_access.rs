@@ -10,65 +10,17 @@ use crate::api::{
     rights,
 };
 
-/// Rights that the internal users lack on servers that an earlier release started.
-const ADDED_RIGHTS: [(&str, &str); 8] = [
-    ("agent", NO_EVICT),
-    ("agent", "+bgsave"),
-    ("agent", "+script|flush"),
-    ("duke", NO_EVICT),
-    ("duke", "+bgsave"),
-    ("operator", NO_EVICT),
-    ("replica", NO_EVICT),
-    ("replica", "+info"),
-];
-const NO_EVICT: &str = "+client|no-evict";
-
 pub(super) fn list_command() -> Cmd {
     cmd("ACL").arg("LIST").to_owned()
 }
 
-/// Who may log in, from the reply to [`list_command`]; nothing from a node that was started without our right to change that.
-///
-/// `own` is the name that we logged in by.
+/// Who may log in, from the reply to [`list_command`]; nothing if the server refuses that command.
 pub(super) async fn logins(
-    connection: &Connection,
-    own: &str,
-    listed: Result<Vec<String>, Error>,
-) -> Result<Option<Logins>, Error> {
-    let logins = read(connection, listed).await?;
-    if logins.is_none() && grant(connection, own, &["+acl|list", "+acl|deluser"]).await? {
-        let listed = connection.ask(&list_command()).await;
-        return read(connection, listed).await;
-    }
-    Ok(logins)
-}
-
-/// Gives a user the rights that servers do not know of which an earlier version of the operator started: whoever may
-/// change users may do that. Says whether it did.
-async fn grant(connection: &Connection, user: &str, rights: &[&str]) -> Result<bool, Error> {
-    let order = cmd("ACL").arg("SETUSER").arg(user).arg(rights).to_owned();
-    match connection.ask::<()>(&order).await {
-        Ok(()) => Ok(true),
-        Err(Error::Answered { .. }) => Ok(false),
-        Err(error) => Err(error),
-    }
-}
-
-async fn read(
     connection: &Connection,
     listed: Result<Vec<String>, Error>,
 ) -> Result<Option<Logins>, Error> {
     match listed {
         Ok(lines) => {
-            for (user, right) in ADDED_RIGHTS {
-                let (prefix, rule) = (format!("user {user} "), format!(" {right}"));
-                if lines
-                    .iter()
-                    .any(|it| it.starts_with(&prefix) && !it.contains(&rule))
-                {
-                    grant(connection, user, &[right]).await?;
-                }
-            }
             published::refresh(connection, &lines).await?;
             Ok(Logins::from_lines(&lines.join("\n")))
         }

@@ -130,44 +130,6 @@ fn only_what_was_chosen_is_promoted() {
 }
 
 #[tokio::test]
-async fn a_server_that_denies_a_question_is_not_asked_it_again() {
-    let operator = Credentials {
-        user: "operator".to_owned(),
-        password: "x".to_owned(),
-        ..Credentials::default()
-    };
-    // It is asked, and whether we may allow ourselves to ask.
-    for (reticent, denied) in [("another", 2), ("r", 0)] {
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let address = listener.local_addr().unwrap();
-        let server = tokio::spawn(async move {
-            let (mut stream, _) = listener.accept().await.unwrap();
-            let (mut buffer, mut denied) = ([0_u8; 256], 0);
-            while let Ok(length @ 1..) = stream.read(&mut buffer).await {
-                let question = String::from_utf8_lossy(&buffer[..length]);
-                let answer = if question.contains("ACL") {
-                    denied += 1;
-                    "-NOPERM this user has no permissions\r\n"
-                } else if question.contains("INFO") {
-                    "$10\r\nrun_id:r\r\n\r\n"
-                } else {
-                    "+OK\r\n"
-                };
-                stream.write_all(answer.as_bytes()).await.unwrap();
-            }
-            denied
-        });
-        let (keys, reticent) = (BTreeSet::new(), BTreeSet::from([reticent.to_owned()]));
-        let limit = Duration::from_secs(5);
-        let connection = Connection::open(address, &operator, limit).await.unwrap();
-        let report = fetch_report(&connection, &operator.user, &keys, &reticent).await;
-        drop(connection);
-        assert_eq!(report.unwrap().logins, None);
-        assert_eq!(server.await.unwrap(), denied);
-    }
-}
-
-#[tokio::test]
 async fn a_poll_takes_one_round_trip() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
@@ -191,8 +153,8 @@ async fn a_poll_takes_one_round_trip() {
     };
     let client = async {
         let (pool, operator) = (crate::redis_client::Pool::default(), Credentials::default());
-        let (keys, reticent) = (&BTreeSet::from(["save".to_owned()]), &BTreeSet::new());
-        let fetch = |connection| async move { fetch_report(&connection, "", keys, reticent).await };
+        let keys = &BTreeSet::from(["save".to_owned()]);
+        let fetch = |connection| async move { fetch_report(&connection, keys).await };
         for _ in 0..2 {
             let report = pool.ask(address, &operator, Duration::from_secs(30), fetch);
             let report = report.await.unwrap();

@@ -21,7 +21,7 @@ use crate::{
 };
 
 /// The container's name.
-const NAME: &str = "installer";
+pub(crate) const NAME: &str = "installer";
 /// The agent's program in its image.
 const PROGRAM: &str = "/duke-agent";
 /// What it requests. It works only while nothing else in its pod does.

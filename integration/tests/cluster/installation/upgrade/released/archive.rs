@@ -2,7 +2,7 @@
 
 use anyhow::{Context, Result, ensure};
 use integration::{
-    image::released::THIRD,
+    image::released::{SIXTH, THIRD},
     progress,
     scene::{patiently, volumes},
 };
@@ -38,6 +38,7 @@ async fn from_85a70445_with_an_archive() -> Result<()> {
         group.says(&PROTECTED, SETTLE).await?;
         // The first backup is empty, so every restored key comes from the archive.
         let test = Upgrade::fill(&group, false).await?;
+        Box::pin(test.restart_under_e3b53e21()).await?;
         progress::step("operator upgrade", Box::pin(test.upgrade_with_archiver())).await?;
         progress::step("failover after the upgrade", test.fail_over()).await?;
         progress::step("restore", Box::pin(test.undo_flush())).await?;
@@ -75,7 +76,8 @@ impl Upgrade<'_> {
 
     async fn upgrade_with_archiver(&self) -> Result<()> {
         let before = self.archiver().await?;
-        ensure!(before.contains(&THIRD.tag()), "the archiver is {before}");
+        let is_released = [THIRD, SIXTH].iter().any(|it| before.contains(&it.tag()));
+        ensure!(is_released, "the archiver is {before}");
         let writer = self.group.writes_by_sentinel(50).await?;
         self.upgrade_operator().await?;
         self.group.says(&PROTECTED, SETTLE).await?;
