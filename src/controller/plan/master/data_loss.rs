@@ -185,7 +185,7 @@ pub(super) fn lost_in(now: &Situation<'_>, what: &str, master: &str) -> Verdict 
         truth: ConditionStatus::False,
         reason: Reason::Accepted,
         message: format!(
-            "at {:.0}: {what}. One pod accepts that as a cache, or with an emptyDir; see spec.pipeline.storage",
+            "at {:.0}: {what}. No acknowledgement is needed, because this group of one pod is a cache or has an emptyDir",
             now.seen.time
         ),
     }

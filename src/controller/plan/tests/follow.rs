@@ -259,6 +259,9 @@ fn an_oom_kill_is_named_until_the_server_has_all_the_data() {
     scene.mute_data(1);
     assert_eq!(reason(&mut scene), degraded("MemoryLimitTooLow"));
     scene.data(1, copy(100));
+    scene.data(2, copy(50));
+    assert_ne!(reason(&mut scene), degraded("MemoryLimitTooLow"));
+    scene.data(2, copy(100));
     assert_eq!(next_stage(&mut scene), Stage::Promoting);
 }
 

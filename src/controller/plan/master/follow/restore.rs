@@ -103,8 +103,10 @@ pub(super) fn report(now: &Situation<'_>, location: &str) -> Option<Status> {
 
 /// A server that the kernel kills while it loads never gets to report its memory use.
 fn oom_kill(now: &Situation<'_>) -> Option<Finding> {
-    let mut pods = now.seen.data.iter().map(|pod| &pod.facts);
-    let pod = pods.find(|it| it.oom_killed_at.is_some() && !it.terminating)?;
+    let loading = now.seen.data.iter().filter(|pod| !now.says_in_sync(pod));
+    let pod = loading
+        .map(|pod| &pod.facts)
+        .find(|it| it.oom_killed_at.is_some() && !it.terminating)?;
     let message = format!(
         "{} was OOM-killed while it loaded the data; {}",
         pod.name,
