@@ -95,6 +95,13 @@ impl DataPod {
     pub fn address(&self) -> Option<SocketAddr> {
         self.facts.ip.map(|ip| SocketAddr::new(ip, REDIS_PORT))
     }
+
+    /// Whether its server reports the role master, whatever the Dukes have decided.
+    pub(crate) fn answers_as_master(&self) -> bool {
+        self.answer
+            .given()
+            .is_some_and(|it| it.role == node::Role::Master)
+    }
 }
 
 impl DukePod {

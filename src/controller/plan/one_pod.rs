@@ -27,7 +27,6 @@ use crate::{
         observe::{DataPod, Observation, PodFacts, one_pod::Host},
     },
     kubernetes::error::exceeded_quota,
-    redis_client::node::Role,
     render::one_pod::Stage,
 };
 
@@ -130,17 +129,13 @@ fn terminating_master<'a>(now: &Situation<'a>) -> Option<&'a DataPod> {
     let has_time = time_left(now, pod)? > pod.facts.grace_period / 3 + STOP_DELAY;
     let is_labelled = pod.facts.role.as_deref() == Some(ROLE_MASTER);
     let is_busy = pod.answer.given().is_none() && pod.facts.ready && is_labelled;
-    (may_borrow && has_time && (is_master(pod) || is_busy)).then_some(pod)
+    (may_borrow && has_time && (pod.answers_as_master() || is_busy)).then_some(pod)
 }
 
 /// What remains of a terminating pod's grace period.
 fn time_left(now: &Situation<'_>, pod: &DataPod) -> Option<Duration> {
     let left = now.seen.time.duration_until(pod.facts.gone_by?);
     left.try_into().ok()
-}
-
-fn is_master(pod: &DataPod) -> bool {
-    pod.answer.given().is_some_and(|it| it.role == Role::Master)
 }
 
 /// Keeps a terminating master serving while its replica starts. Without room, the wait helps only in a drain, which may add a node.
@@ -187,7 +182,7 @@ fn need(now: &Situation<'_>) -> Option<String> {
     let first = seen.first_pod().filter(|pod| !pod.facts.terminating);
     // The borrowed pod outlasts a crash of the first one, because it shows whether a new template starts.
     let is_restarting = |pod: &DataPod| pod.facts.restart.is_some() && now.live_data() > Some(1);
-    let is_up = |pod: &&DataPod| pod.facts.ready || is_master(pod) || is_restarting(pod);
+    let is_up = |pod: &&DataPod| pod.facts.ready || pod.answers_as_master() || is_restarting(pod);
     let Some(first) = first.filter(is_up) else {
         // A replica that has no copy yet cannot get one now, and may occupy the first pod's place.
         return has_copy.then(|| format!("{} is not back yet", names.pod(0)));

@@ -22,7 +22,7 @@ use crate::{
     kubernetes::kind::{Kind, ObjectId},
     redis_client::{
         duke::{DukeReport, KnownNode},
-        node::{NodeReport, Role, Unwritten},
+        node::{NodeReport, Unwritten},
     },
     render::service::external::endpoint,
 };
@@ -415,9 +415,7 @@ impl<'a> Situation<'a> {
     /// Whether the agreed master's server says that it is master.
     #[must_use]
     pub fn master_answers(&self) -> bool {
-        self.master
-            .and_then(|pod| pod.answer.given())
-            .is_some_and(|report| report.role == Role::Master)
+        self.master.is_some_and(DataPod::answers_as_master)
     }
 
     /// The living data pods other than the master's.
@@ -486,8 +484,8 @@ impl<'a> Situation<'a> {
 
 /// A group with a master keeps it until the stage `Demoting` records a user's consent.
 fn is_following(wanted: &Requirements, seen: &Observation) -> bool {
-    let is_master = |pod: &DataPod| pod.answer.given().is_some_and(|it| it.role == Role::Master);
-    let has_master = || seen.data.iter().any(is_master) || reports(seen).any(|it| it.memory);
+    let has_master =
+        || seen.data.iter().any(DataPod::answers_as_master) || reports(seen).any(|it| it.memory);
     let is_labelled = |pod: &DataPod| pod.facts.role.as_deref() == Some(ROLE_MASTER);
     match under_way(&seen.status).map(|(_, progress)| progress.stage) {
         Some(FollowStage::Demoting) => true,
@@ -571,8 +569,7 @@ fn pod_of(seen: &Observation, master: AgreedMaster) -> Option<&DataPod> {
     let is_successor = node.is_some_and(|node| node.uid != pod.facts.uid);
     let is_another = recorded.is_some_and(|name| *name != pod.facts.name)
         || (is_successor && pod.facts.main == MainContainer::NeverRan);
-    let takes_writes = pod.answer.given().is_some_and(|it| it.role == Role::Master);
-    (takes_writes || !is_another).then_some(pod)
+    (pod.answers_as_master() || !is_another).then_some(pod)
 }
 
 /// The newest claim, unless it is older than what is on record and only a minority makes it: such

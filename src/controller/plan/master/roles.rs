@@ -68,9 +68,7 @@ pub fn present_master<'a>(now: &Situation<'a>) -> Option<&'a DataPod> {
         !now.is_failing_over() && !now.master_is_down() && !says_otherwise(pod)
     } else {
         // No majority of Dukes can be asked: only the server itself can say so.
-        pod.answer
-            .given()
-            .is_some_and(|report| report.role == Role::Master)
+        pod.answers_as_master()
     };
     holds.then_some(pod)
 }

@@ -6,15 +6,14 @@ use crate::{
         observe::{DataPod, MainContainer},
         plan::{config::config_file, shard, situation::Situation, step::Removal},
     },
-    redis_client::node::{LastSave, Role},
+    redis_client::node::LastSave,
 };
 
 /// Whether a pod's server may hold writes that are not on its volume yet. Pods get their role label once they are in
 /// sync, but the master of a starting shard accepts writes before it has one.
 pub(in crate::controller::plan) fn has_to_save(pod: &DataPod) -> bool {
     let facts = &pod.facts;
-    let is_master = pod.answer.given().is_some_and(|it| it.role == Role::Master);
-    (facts.role.is_some() || is_master)
+    (facts.role.is_some() || pod.answers_as_master())
         && facts.main == MainContainer::Running
         && !facts.terminating
 }
