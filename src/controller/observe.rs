@@ -248,9 +248,7 @@ pub(super) async fn ask_all(
         else {
             return Answer::NotAsked;
         };
-        let report = move |connection| async move {
-            node::fetch_report(&connection, keys).await
-        };
+        let report = move |connection| async move { node::fetch_report(&connection, keys).await };
         ask(
             address,
             pool.ask(address, credentials, ANSWER_LIMIT, report),

@@ -3,17 +3,19 @@
 //! The link holds no data. It monitors the source's master, and gives each server its own connection to a replica of
 //! the source, which hides the standby from the source's Sentinels. `state`, `guard` and `checks` are pure.
 
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
+use std::{fs, io};
 
 use anyhow::Context as _;
 use duke_http::{Page, StatusCode, Uri};
 use jiff::Timestamp;
 use pipeline_mover_api::Extended;
 use pipeline_mover_api::cluster::{self, FenceReport};
-use pipeline_mover_api::link::{Cause, Config, HEALTH_PATH, STATUS_PATH, Settings, Status};
+use pipeline_mover_api::link::{
+    Cause, Config, HEALTH_PATH, LoginReport, Passwords, STATUS_PATH, Settings, Status,
+};
 use serde::Serialize;
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
@@ -28,6 +30,7 @@ mod commands;
 mod fence;
 mod frame;
 mod guard;
+mod logins;
 mod relay;
 mod settings;
 mod shard;
@@ -102,6 +105,16 @@ pub(crate) async fn fence(
     partial: Option<String>,
 ) -> anyhow::Result<FenceReport> {
     Ok(fence::run(read(path)?.base.source, lifts, partial).await)
+}
+
+/// Checks the users of the source that the configuration file at `path` names against the passwords on standard input.
+pub(crate) async fn logins(path: &Path) -> anyhow::Result<LoginReport> {
+    // The parser's error could quote a password.
+    let passwords: Option<Passwords> = serde_json::from_reader(io::stdin()).ok();
+    let passwords = passwords
+        .context("standard input must be a JSON object with a list of passwords for each user")?;
+    let source = read(path)?.base.source;
+    Box::pin(logins::run(&source, &passwords)).await
 }
 
 fn read(path: &Path) -> anyhow::Result<Extended<Config, cluster::Options>> {

@@ -92,6 +92,12 @@ enum Command {
         #[arg(long, value_name = "HOST:PORT")]
         partial: Option<String>,
     },
+    /// Check the users of a standby's source against the standby's passwords, given as JSON on standard input
+    Logins {
+        /// The link's configuration file
+        #[arg(long)]
+        config: PathBuf,
+    },
     /// Run one request of the kubectl plugin
     Serve {
         /// An empty, writable folder
@@ -143,6 +149,7 @@ async fn run(command: Command) -> Result<ExitCode> {
             lift,
             partial,
         } => return fence(&config, lift, partial).await,
+        Command::Logins { config } => print(&link::logins(&config).await?)?,
         Command::Serve { folder } => return serve(&folder, &stop).await,
         Command::Connect { folder } => session::connect(&folder)?,
     }

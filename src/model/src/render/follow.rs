@@ -113,10 +113,20 @@ fn cluster_options(resolved: &Resolved) -> cluster::Options {
 /// The command that fences the source, or lifts that fence, when it runs in a link's container.
 #[must_use]
 pub fn fence_command(lifts: bool) -> Vec<String> {
-    let config = format!("--config={CONFIG_FOLDER}/{CONFIG_KEY}");
-    let mut command = vec![format!("/{PROGRAM}"), "fence".to_owned(), config];
+    let mut command = link_command("fence");
     command.extend(lifts.then(|| "--lift".to_owned()));
     command
+}
+
+/// The command that checks the source's logins when it runs in a link's container.
+#[must_use]
+pub fn logins_command() -> Vec<String> {
+    link_command("logins")
+}
+
+fn link_command(name: &str) -> Vec<String> {
+    let config = format!("--config={CONFIG_FOLDER}/{CONFIG_KEY}");
+    vec![format!("/{PROGRAM}"), name.to_owned(), config]
 }
 
 /// The target in a link's ConfigMap.

@@ -202,3 +202,41 @@ pub enum Check {
     /// The link copies from a replica, where the source's Sentinels do not see it.
     Topology,
 }
+
+/// A standby's passwords, by user. `pipeline-mover logins` reads them as JSON from its standard input.
+pub type Passwords = BTreeMap<String, Vec<String>>;
+
+/// The output of `pipeline-mover logins`. It contains no password or hash.
+#[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
+pub struct LoginReport {
+    /// The most thorough check that the source allows.
+    pub method: LoginMethod,
+    /// The source's users.
+    pub users: BTreeMap<String, Verdict>,
+}
+
+/// How the logins were checked.
+#[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
+pub enum LoginMethod {
+    /// All passwords of all enabled users were compared, with `ACL LIST`.
+    Hashes,
+    /// The standby's passwords were tried for each user in `ACL USERS`, which includes disabled ones.
+    AllUsers,
+    /// They were tried only for the user `default`.
+    DefaultUser,
+}
+
+/// Whether a user of the source could log in at the standby.
+#[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
+pub enum Verdict {
+    /// The standby has its passwords.
+    Accepted,
+    /// The standby has only some of its passwords.
+    Partial,
+    /// The standby has none of its passwords.
+    Rejected,
+    /// It needs a password only at the standby.
+    NoPassword,
+    /// The standby has no password for this user.
+    Missing,
+}

@@ -153,6 +153,14 @@ impl Server {
     }
 }
 
+/// The configured address, or that of the master that the Sentinels name.
+pub(super) async fn address(source: &Source) -> Result<String, Problem> {
+    match &source.master {
+        Discovery::Address(address) => Ok(address.clone()),
+        Discovery::Sentinel(sentinels) => Ok(first_sentinel(sentinels).await?.1),
+    }
+}
+
 /// The first Sentinel that names a master, and that master's address.
 async fn first_sentinel(sentinels: &Sentinels) -> Result<(Client, String), Problem> {
     let attempts = sentinels.addresses.iter().map(|address| async move {

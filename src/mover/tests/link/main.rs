@@ -9,4 +9,5 @@ mod fence;
 mod fixture;
 mod following;
 mod guard;
+mod logins;
 mod translation;

@@ -1,24 +1,29 @@
-//! Checks that a standby accepts the logins that `spec.standby.source` uses at the source.
+//! Checks that a standby accepts the logins of its source.
 //!
-//! The link has proven those logins by following. They are compared with the Secrets of `spec.auth`, which the condition
-//! `CredentialsApplied` ties to the servers. Passwords stay in this process, and messages name only Secrets and users.
+//! The standby's passwords come from the Secrets of `spec.auth`, which the condition `CredentialsApplied` ties to the servers.
+//! The link's own logins, which it has proven by following, are compared here. The link checks the source's other users.
+//! Messages name only Secrets and users.
 
 use std::collections::BTreeMap;
 
 use k8s_openapi::api::core::v1::Secret;
 use kube::ResourceExt as _;
+use pipeline_mover_api::link::{LoginMethod, LoginReport, Passwords, Verdict};
 
 use crate::{
     api::{
-        ConditionType, Discovery, PasswordSecret, Pipeline, Promote, access::CLIENT_USER, condition,
+        ConditionType, Discovery, PasswordSecret, Pipeline, Promote, access::CLIENT_USER,
+        condition, rights::RESERVED_USERS,
     },
     kubernetes::request::Api,
-    plugin::{cluster::Cluster, error::describe},
+    plugin::{cluster::Cluster, error::describe, say},
     render::{
         client::{PASSWORD, USERNAME},
         tls::text,
     },
 };
+
+mod link;
 
 /// The Secrets that were read, or why one could not be, by name.
 type Secrets = BTreeMap<String, Result<Secret, String>>;
@@ -42,21 +47,88 @@ pub(super) async fn check(cluster: &Cluster, pipeline: &Pipeline, groups: &[Pipe
         let found = Box::pin(api.get(&name)).await.map_err(describe);
         secrets.insert(name, found);
     }
-    compare(pipeline, groups, &secrets)
+    let report = Box::pin(ask_source(cluster, pipeline, groups, &secrets)).await;
+    if let Some(note) = report.as_ref().and_then(limit) {
+        // The command's next output reports a closed terminal.
+        say(&format!("Note: {note}\n")).ok();
+    }
+    let report = report.and_then(Result::ok);
+    compare(pipeline, groups, &secrets, report.as_ref())
+}
+
+/// `None` if no link follows the source, or after the request, when the check would only prolong the fence.
+async fn ask_source(
+    cluster: &Cluster,
+    pipeline: &Pipeline,
+    groups: &[Pipeline],
+    secrets: &Secrets,
+) -> Option<Result<LoginReport, String>> {
+    if pipeline.spec.standby.as_ref()?.promote != Promote::Never {
+        return None;
+    }
+    let group = groups.iter().find(|group| {
+        let status = group.status.as_ref();
+        status.is_some_and(|it| {
+            condition::holds(&it.conditions, ConditionType::Following) == Some(true)
+        })
+    });
+    let name = group?.name_any();
+    Some(match passwords(pipeline, secrets) {
+        Ok(passwords) => link::ask(cluster, &name, &passwords)
+            .await
+            .map_err(describe),
+        Err(why) => Err(why),
+    })
+}
+
+/// What the link could not check.
+fn limit(report: &Result<LoginReport, String>) -> Option<String> {
+    Some(match report.as_ref().map(|it| it.method) {
+        Ok(LoginMethod::Hashes) => return None,
+        Ok(LoginMethod::AllUsers) => {
+            "the source refuses ACL LIST, so only one password of each user was checked".to_owned()
+        }
+        Ok(LoginMethod::DefaultUser) => {
+            "the source refuses ACL LIST and ACL USERS, so only the user default and the link's login were checked".to_owned()
+        }
+        Err(why) => format!("only the link's login was checked, not the source's other users: {why}"),
+    })
+}
+
+/// Where each user of the standby has its passwords.
+fn users(pipeline: &Pipeline) -> Vec<(&str, PasswordSecret)> {
+    let Some(auth) = &pipeline.spec.auth else {
+        return Vec::new();
+    };
+    let mut users = vec![(CLIENT_USER, default_passwords(pipeline))];
+    let named = auth.users.iter();
+    users.extend(named.map(|it| (it.name.as_str(), it.password_secret.clone())));
+    users
+}
+
+fn passwords(pipeline: &Pipeline, secrets: &Secrets) -> Result<Passwords, String> {
+    let mut passwords = Passwords::new();
+    for (user, own) in users(pipeline) {
+        let secret = read(secrets, &own.name)?;
+        let values = own.keys.iter().filter_map(|key| value(secret, key));
+        let values = values.map(|it| String::from_utf8(it.to_vec()));
+        let values: Result<Vec<String>, _> = values.collect();
+        let values =
+            values.map_err(|_| format!("a password in Secret {} is not UTF-8", own.name))?;
+        passwords.insert(user.to_owned(), values);
+    }
+    Ok(passwords)
 }
 
 fn secret_names(pipeline: &Pipeline) -> Vec<String> {
-    let (Some(auth), Some(standby)) = (&pipeline.spec.auth, &pipeline.spec.standby) else {
+    let (Some(_), Some(standby)) = (&pipeline.spec.auth, &pipeline.spec.standby) else {
         return Vec::new();
     };
     let source = &standby.source;
     let sentinel = source.sentinel.as_ref();
     let mut names = Vec::from_iter(source.secret_name.clone());
     names.extend(sentinel.and_then(|it| it.secret_name.clone()));
-    if !names.is_empty() {
-        names.push(default_passwords(pipeline).name);
-        names.extend(auth.users.iter().map(|it| it.password_secret.name.clone()));
-    }
+    names.extend(users(pipeline).into_iter().map(|(_, own)| own.name));
     names.sort();
     names.dedup();
     names
@@ -71,16 +143,35 @@ fn default_passwords(pipeline: &Pipeline) -> PasswordSecret {
     })
 }
 
-fn compare(pipeline: &Pipeline, groups: &[Pipeline], secrets: &Secrets) -> Findings {
+fn compare(
+    pipeline: &Pipeline,
+    groups: &[Pipeline],
+    secrets: &Secrets,
+    report: Option<&LoginReport>,
+) -> Findings {
     let mut findings = Findings::default();
     let Some(standby) = &pipeline.spec.standby else {
         return findings;
     };
     let source = &standby.source;
+    let secret = source
+        .secret_name
+        .as_ref()
+        .and_then(|it| read(secrets, it).ok());
+    let user = secret.and_then(|it| text(it, USERNAME)).unwrap_or_default();
+    let user = Some(user.trim_end()).filter(|it| !it.is_empty());
+    let user = user.unwrap_or(CLIENT_USER);
+    let auth = pipeline.spec.auth.as_ref();
+    if let Some(report) = report {
+        other_users(pipeline, user, report, &mut findings);
+    } else if user != CLIENT_USER && auth.is_some_and(|it| it.secret.is_none()) {
+        let doubt = "this group has a generated password; unless applications already use it, set spec.auth.secret to the source's";
+        findings.doubts.push(doubt.to_owned());
+    }
     if let Some(name) = &source.secret_name {
         let login = (name.as_str(), source.password_key.as_deref());
-        match at_servers(pipeline, login, secrets) {
-            Ok(doubts) => findings.doubts.extend(doubts),
+        match at_servers(pipeline, user, login, secrets) {
+            Ok(doubt) => findings.doubts.extend(doubt),
             Err(why) => findings.servers.push(why),
         }
         // After the request, the source may be fenced, and starting Dukes must not delay the promotion.
@@ -91,7 +182,6 @@ fn compare(pipeline: &Pipeline, groups: &[Pipeline], secrets: &Secrets) -> Findi
     if let Some(sentinel) = &source.sentinel
         && let Some(name) = &sentinel.secret_name
     {
-        let auth = pipeline.spec.auth.as_ref();
         if auth.is_some_and(|it| it.discovery == Discovery::Password) {
             let login = (name.as_str(), sentinel.password_key.as_deref());
             let own = default_passwords(pipeline);
@@ -106,36 +196,87 @@ fn compare(pipeline: &Pipeline, groups: &[Pipeline], secrets: &Secrets) -> Findi
     findings
 }
 
-/// Fails with an obstacle, or returns doubts. `login` is the name of a Secret and the key of its password.
+/// Adds the link's verdicts, except those that the comparison of its own login, as `link_user`, already covers.
+fn other_users(
+    pipeline: &Pipeline,
+    link_user: &str,
+    report: &LoginReport,
+    findings: &mut Findings,
+) {
+    let auth = pipeline.spec.auth.as_ref();
+    let is_pipeline = ["duke", "operator"]
+        .iter()
+        .all(|it| report.users.contains_key(*it));
+    // If applications have users of their own, `default` may serve only replication and Sentinel, or be disabled.
+    let has_named_users = report.users.iter().any(|(user, verdict)| {
+        user != CLIENT_USER && user != link_user && *verdict == Verdict::Accepted
+    });
+    for (user, verdict) in &report.users {
+        let is_default = user == CLIENT_USER;
+        let field = if is_default {
+            "spec.auth.secret".to_owned()
+        } else {
+            format!("spec.auth.users[{user}].passwordSecret")
+        };
+        let is_internal = is_pipeline
+            && (RESERVED_USERS.contains(&user.as_str()) || user.starts_with("replica-s"));
+        let list = if is_default && has_named_users {
+            &mut findings.doubts
+        } else {
+            &mut findings.servers
+        };
+        match verdict {
+            Verdict::Partial => findings.doubts.push(format!(
+                "this group accepts only some of the source's passwords for the user {user}; \
+                 if applications use the others, add them to {field}"
+            )),
+            _ if user == link_user || (is_default && auth.is_none()) => {}
+            Verdict::Rejected => list.push(format!(
+                "this group does not accept the source's password for the user {user}; add it to {field}"
+            )),
+            Verdict::NoPassword => list.push(format!(
+                "the user {user} needs no password at the source, but does in this group; \
+                 set a password from {field} at the source and in applications"
+            )),
+            Verdict::Missing if !is_internal => findings.doubts.push(missing(user)),
+            Verdict::Missing | Verdict::Accepted => {}
+        }
+    }
+}
+
+/// Only a doubt, because the user may serve only the link, replication or Sentinel.
+fn missing(user: &str) -> String {
+    format!(
+        "the source has the user {user}, but this group does not; if applications use it, add it to spec.auth.users"
+    )
+}
+
+/// Fails with an obstacle, or returns a doubt. `login` is the name of the Secret of `user` and the key of its password.
 fn at_servers(
     pipeline: &Pipeline,
+    user: &str,
     login: (&str, Option<&str>),
     secrets: &Secrets,
-) -> Result<Vec<String>, String> {
+) -> Result<Option<String>, String> {
     let Some(auth) = &pipeline.spec.auth else {
         let why = "the source needs a password, but this group has none and would reject AUTH; \
                    set spec.auth.secret to the applications' password, and remove any spec.noPassword";
         return Err(why.to_owned());
     };
-    let user = text(read(secrets, login.0)?, USERNAME).unwrap_or_default();
-    let user = user.trim_end();
-    if user.is_empty() || user == CLIENT_USER {
-        let own = default_passwords(pipeline);
-        return require(login, &own, "spec.auth.secret", secrets).map(|()| Vec::new());
-    }
-    let mut doubts = Vec::from_iter(auth.secret.is_none().then(|| {
-        "this group has a generated password; unless applications already use it, set spec.auth.secret to the source's".to_owned()
-    }));
-    if let Some(own) = auth.users.iter().find(|it| it.name == user) {
+    if user == CLIENT_USER {
+        require(
+            login,
+            &default_passwords(pipeline),
+            "spec.auth.secret",
+            secrets,
+        )?;
+    } else if let Some(own) = auth.users.iter().find(|it| it.name == user) {
         let field = format!("spec.auth.users[{user}].passwordSecret");
         require(login, &own.password_secret, &field, secrets)?;
     } else {
-        // The link may have a user of its own, which no application needs.
-        doubts.push(format!(
-            "the source has the user {user}, but this group does not; if applications use it, add it to spec.auth.users"
-        ));
+        return Ok(Some(missing(user)));
     }
-    Ok(doubts)
+    Ok(None)
 }
 
 /// Requires that `own`, which `field` names in the spec, lists the password of `login`.
@@ -207,6 +348,15 @@ mod tests {
     }
 
     fn found(auth: &Value, source: &Value, applied: &str) -> Findings {
+        reported(auth, source, applied, None)
+    }
+
+    fn reported(
+        auth: &Value,
+        source: &Value,
+        applied: &str,
+        report: Option<&LoginReport>,
+    ) -> Findings {
         let mut spec = json!({ "standby": { "source": source } });
         if !auth.is_null() {
             spec["auth"] = auth.clone();
@@ -218,7 +368,7 @@ mod tests {
         let pipeline: Pipeline = serde_json::from_value(object).unwrap();
         let names = secret_names(&pipeline).into_iter();
         let secrets = names.map(|name| (name.clone(), secret(&name))).collect();
-        let findings = compare(&pipeline, slice::from_ref(&pipeline), &secrets);
+        let findings = compare(&pipeline, slice::from_ref(&pipeline), &secrets, report);
         assert!(!format!("{findings:?}").contains("canary"));
         findings
     }
@@ -238,7 +388,12 @@ mod tests {
             (Value::Null, "old", "would reject AUTH", ""),
             (json!({}), "hidden", "Secret hidden (forbidden)", ""),
             (copy(&["password"]), "dr", "", "spec.auth.users"),
-            (dr("copy"), "dr", "spec.auth.users[dr].passwordSecret", ""),
+            (
+                dr("copy"),
+                "dr",
+                "spec.auth.users[dr].passwordSecret",
+                "generated password",
+            ),
             (dr("dr"), "dr", "", "generated password"),
         ] {
             let found = found(&auth, &json!({ "secretName": source }), "True");
@@ -256,6 +411,53 @@ mod tests {
         for words in ["generated password", "spec.auth.users"] {
             assert!(doubts.concat().contains(words), "{doubts:?}");
         }
+    }
+
+    #[test]
+    fn the_sources_other_users_must_work_at_the_servers() {
+        let auth = json!({ "users": [{ "name": "dr", "passwordSecret": { "name": "dr" } }] });
+        let internal = json!({ "duke": "Missing", "operator": "Missing", "replica-s1": "Missing" });
+        for (users, obstacle, doubt) in [
+            (json!({ "default": "Accepted", "dr": "Accepted" }), "", ""),
+            (
+                json!({ "default": "Rejected", "dr": "Accepted" }),
+                "spec.auth.secret",
+                "",
+            ),
+            (
+                json!({ "default": "Rejected", "app": "Accepted" }),
+                "",
+                "spec.auth.secret",
+            ),
+            (json!({ "default": "NoPassword" }), "needs no password", ""),
+            (
+                json!({ "app": "Rejected" }),
+                "users[app].passwordSecret",
+                "",
+            ),
+            (json!({ "dr": "Partial" }), "", "only some"),
+            (json!({ "exporter": "Missing" }), "", "the user exporter"),
+            (internal, "", ""),
+        ] {
+            let report = json!({ "method": "Hashes", "users": users });
+            let report: LoginReport = serde_json::from_value(report).unwrap();
+            let found = reported(&auth, &json!({ "secretName": "dr" }), "True", Some(&report));
+            assert!(has_only(&found.servers, obstacle), "{users}: {found:?}");
+            assert!(has_only(&found.doubts, doubt), "{users}: {found:?}");
+        }
+    }
+
+    #[test]
+    fn the_link_gets_every_password_of_every_user() {
+        let auth = json!({
+            "secret": { "name": "copy", "keys": ["next", "password"] },
+            "users": [{ "name": "dr", "passwordSecret": { "name": "dr" } }],
+        });
+        let spec = serde_json::from_value(json!({ "auth": auth })).unwrap();
+        let pipeline = Pipeline::new("shop", spec);
+        let secrets = Secrets::from(["copy", "dr"].map(|it| (it.to_owned(), secret(it))));
+        let expected = json!({ "default": ["canary-new", "canary-old"], "dr": ["canary-dr"] });
+        assert_eq!(json!(passwords(&pipeline, &secrets).unwrap()), expected);
     }
 
     #[test]
