@@ -24,8 +24,8 @@ use tokio::sync::Mutex as Turns;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 
-use self::opinion::{FORMER_QUESTIONS, Opinion, QUESTION, QUESTION_OF_GATE, Replies};
 pub(crate) use self::opinion::{GROUP, Replicas};
+use self::opinion::{Opinion, QUESTION};
 pub(crate) use self::tally::Consent;
 use self::tally::Tally;
 use crate::link::kept::KeptLink;
@@ -60,8 +60,6 @@ pub struct Dukes {
     kept: Arc<Mutex<BTreeMap<String, Arc<Lines>>>>,
     /// How they are reached, in a group that has a certificate.
     pub(crate) tls: Option<Arc<Tls>>,
-    /// Whether they are also asked for the confirmation count. Older Dukes refuse that, so only an open gate does.
-    asks_confirmations: Arc<AtomicBool>,
     /// Whether the agent stands in for them. Their Service then leads to the agent itself.
     are_absent: Arc<AtomicBool>,
 }
@@ -93,7 +91,6 @@ impl Dukes {
             users,
             kept: Arc::default(),
             tls: None,
-            asks_confirmations: Arc::default(),
             are_absent: Arc::default(),
         }
     }
@@ -104,18 +101,6 @@ impl Dukes {
 
     pub(crate) fn are_absent(&self) -> bool {
         self.are_absent.load(Ordering::Relaxed)
-    }
-
-    pub(crate) fn ask_for_confirmations(&self, asks: bool) {
-        self.asks_confirmations.store(asks, Ordering::Relaxed);
-    }
-
-    fn question(&self) -> &'static [&'static [&'static str]] {
-        if self.asks_confirmations.load(Ordering::Relaxed) {
-            &QUESTION_OF_GATE
-        } else {
-            &QUESTION
-        }
     }
 
     /// Encrypts whenever this server does; ends at once in a group without a certificate.
@@ -206,11 +191,7 @@ impl Dukes {
     pub(crate) async fn consult(&self) -> Option<Consent> {
         let first = timeout(PATIENCE, async {
             let mut link = self.enter().await.ok()?;
-            let mut replies = converse(&mut link, self.question()).await?;
-            if replies.is_refusal() {
-                replies = converse(&mut link, &FORMER_QUESTIONS).await?;
-            }
-            Opinion::read(&replies, self.announced)
+            Opinion::read(&link.ask_one(QUESTION).await.ok()?, self.announced)
         });
         let first = first.await.ok()??;
         let others = first.others.iter().map(SocketAddr::to_string).collect();
@@ -249,7 +230,7 @@ impl Dukes {
         self.report("EXITED", run_id).await
     }
 
-    /// Reports that the process with this run id is computing, and therefore silent. Older Dukes refuse the report.
+    /// Reports that the process with this run id is computing, and therefore silent.
     pub(crate) async fn report_busy(&self, run_id: &str) {
         self.report("BUSY", run_id).await;
     }
@@ -257,16 +238,16 @@ impl Dukes {
     async fn report(&self, subcommand: &'static str, run_id: &str) -> Option<usize> {
         let tell = |duke: String| {
             let (dukes, run_id) = (self.clone(), run_id.to_owned());
-            async move { dukes.ask(duke, &[&["DUKE", subcommand, &run_id]]).await }
+            async move { dukes.ask(duke, &["DUKE", subcommand, &run_id]).await }
         };
         let all: JoinSet<_> = self.addresses().into_iter().map(tell).collect();
         let replies = timeout(PATIENCE, all.join_all()).await.ok()?;
         let replies = replies.into_iter().flatten();
-        Some(replies.filter(|it| it.frames == [Frame::ok()]).count())
+        Some(replies.filter(|it| *it == Frame::ok()).count())
     }
 
     /// Asks this one, on a connection that is left of an earlier question if that is still good.
-    async fn ask(&self, duke: String, questions: &[&[&str]]) -> Option<Replies> {
+    async fn ask(&self, duke: String, question: &[&str]) -> Option<Frame> {
         if self.are_absent() {
             return None;
         }
@@ -280,24 +261,15 @@ impl Dukes {
         let is_fit = |link: &Link| link.is_encrypted() || self.required_tls().is_none();
         // Taken out meanwhile: a question that is given up leaves no answer behind for the next one.
         if let Some(mut link) = kept.take().filter(is_fit)
-            && let Some(replies) = converse(&mut link, questions).await
+            && let Ok(reply) = link.ask_one(question).await
         {
             *kept = Some(link);
-            return Some(replies);
+            return Some(reply);
         }
         let mut link = self.enter_at(&duke).await.ok()?;
-        let replies = converse(&mut link, questions).await?;
+        let reply = link.ask_one(question).await.ok()?;
         *kept = Some(link);
-        Some(replies)
-    }
-
-    /// What this one says.
-    async fn hear_from(&self, duke: String) -> Option<Opinion> {
-        let mut replies = self.ask(duke.clone(), self.question()).await?;
-        if replies.is_refusal() {
-            replies = self.ask(duke, &FORMER_QUESTIONS).await?;
-        }
-        Opinion::read(&replies, self.announced)
+        Some(reply)
     }
 
     fn kept(&self) -> MutexGuard<'_, BTreeMap<String, Arc<Lines>>> {
@@ -306,8 +278,8 @@ impl Dukes {
 
     /// What this one says in time, with its address.
     async fn opinion_of(self, duke: String) -> Option<(String, Opinion)> {
-        let opinion = timeout(PATIENCE, self.hear_from(duke.clone())).await;
-        Some((duke, opinion.ok()??))
+        let reply = timeout(PATIENCE, self.ask(duke.clone(), QUESTION)).await;
+        Some((duke, Opinion::read(&reply.ok()??, self.announced)?))
     }
 
     /// Asks the `others`, none of whom has to answer, until a majority agrees. The Service may have led to a `first` one.
@@ -338,11 +310,4 @@ impl Dukes {
             };
         }
     }
-}
-
-async fn converse(duke: &mut Link, questions: &[&[&str]]) -> Option<Replies> {
-    Some(Replies {
-        frames: duke.ask(questions).await.ok()?,
-        by_tls: duke.is_encrypted(),
-    })
 }

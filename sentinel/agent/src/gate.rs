@@ -149,7 +149,6 @@ impl Gate {
         info!(mode = ?config.mode, port = config.port, "opened the gate");
         self.status.gate.set_error(None);
         self.status.gate.set_open(true);
-        self.dukes.ask_for_confirmations(true);
         let server = KeptLink::new(self.settings.server.clone(), self.settings.users.clone());
         let grace = self.settings.grace_period;
         tokio::select! {
@@ -162,7 +161,6 @@ impl Gate {
         self.orders.send_replace(Orders::default());
         drop(timeout(CLOSE_TIMEOUT, ended).await);
         self.set_forwarding(false);
-        self.dukes.ask_for_confirmations(false);
         self.status.gate.set_open(false);
         info!("closed the gate");
         Ok(())

@@ -204,7 +204,7 @@ impl Link {
     }
 
     /// Sends one request; returns its reply.
-    async fn ask_one(&mut self, words: &[&str]) -> Result<Frame, LinkError> {
+    pub(crate) async fn ask_one(&mut self, words: &[&str]) -> Result<Frame, LinkError> {
         let reply = self.ask(&[words]).await?.pop();
         reply.ok_or(LinkError::Closed)
     }

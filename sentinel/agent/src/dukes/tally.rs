@@ -41,8 +41,8 @@ impl Tally {
     pub(super) fn hear(&mut self, duke: String, opinion: Opinion, now: Instant) -> Option<Consent> {
         self.size = self.size.max(opinion.others.len() + 1);
         // Lists lag behind: a Duke may answer at an address that is still another one's there.
-        let is_same = |other: &Opinion| other.speaker.is_some() && other.speaker == opinion.speaker;
-        self.heard.retain(|_, (_, other)| !is_same(other));
+        self.heard
+            .retain(|_, (_, it)| it.speaker != opinion.speaker);
         let master = opinion.master;
         self.heard.insert(duke, (now, opinion));
         let party = self.heard.values().filter(|(_, it)| it.master == master);

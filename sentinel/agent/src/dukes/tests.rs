@@ -92,7 +92,6 @@ async fn a_dead_duke_is_not_waited_for_when_the_others_come_to_agree() {
 #[tokio::test(start_paused = true)]
 async fn a_duke_that_is_asked_again_counts_once() {
     let electorate = Electorate::start(3, 2);
-    electorate.downgrade();
     electorate.name(&[Some(NEW), Some(OLD), None]);
     let dukes = electorate.seen_by(OLD);
     let (dead, _calls) = listen();
@@ -117,18 +116,6 @@ async fn a_duke_that_answers_at_several_addresses_counts_once() {
     electorate.name(&[Some(OLD); 3]);
     electorate.become_one();
     assert_eq!(named_by(&electorate.seen_by(OLD)).await, None);
-}
-
-#[tokio::test(start_paused = true)]
-async fn dukes_are_told_apart_again_when_those_of_an_earlier_version_are_gone() {
-    let electorate = Electorate::start(3, 2);
-    electorate.name(&[Some(OLD); 3]);
-    let dukes = electorate.seen_by(OLD);
-    electorate.downgrade();
-    assert_eq!(named_by(&dukes).await.as_deref(), Some(OLD));
-    electorate.upgrade();
-    electorate.become_one();
-    assert_eq!(named_by(&dukes).await, None);
 }
 
 /// The only Duke that was known has got two others.

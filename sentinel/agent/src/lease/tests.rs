@@ -414,14 +414,3 @@ async fn questions_that_hang_hold_nobody_while_new_connections_are_answered() {
     sleep(LONG).await;
     assert_eq!(scene.server.holds(), 0);
 }
-
-#[tokio::test(start_paused = true)]
-async fn dukes_of_an_earlier_version_renew_the_lease_and_end_it() {
-    let scene = Scene::new("bounded").await;
-    scene.replicas[1].stop();
-    scene.dukes.downgrade();
-    sleep(LONG).await;
-    assert_eq!(scene.server.holds(), 0);
-    scene.dukes.name(&[Some(&scene.own), None, None]);
-    assert!(scene.is_held(BOUND).await);
-}

@@ -32,7 +32,6 @@ struct State {
     named: Vec<Option<String>>,
     durability: &'static str,
     nodes: String,
-    are_former: bool,
     are_one: bool,
     asked: usize,
 }
@@ -40,40 +39,21 @@ struct State {
 impl State {
     fn answer(&mut self, duke: usize, others: &[SocketAddr], words: &[String]) -> Frame {
         self.asked += 1;
-        let named = self.named[duke].as_deref();
-        match words[1].as_str() {
-            "GROUP" if self.are_former => Frame::error("NOPERM this user has no permissions"),
-            "GROUP" => {
-                let others: Vec<String> = others.iter().map(SocketAddr::to_string).collect();
-                let others = others.join(" ");
-                texts(&[
-                    named.unwrap_or_default(),
-                    &others,
-                    &self.nodes,
-                    self.durability,
-                    &if self.are_one { 0 } else { duke }.to_string(),
-                ])
-            }
-            "SENTINELS" => {
-                let row =
-                    |at: &SocketAddr| texts(&["ip", "127.0.0.1", "port", &at.port().to_string()]);
-                Frame::Array(others.iter().map(row).collect())
-            }
-            "MASTER" => {
-                let replicas = self.nodes.matches(' ').count().to_string();
-                texts(&["num-slaves", &replicas, "durability", self.durability])
-            }
-            _ => {
-                let named = named.and_then(|master| master.rsplit_once(':'));
-                named.map_or(Frame::Null, |(ip, port)| texts(&[ip, port]))
-            }
+        if words[1] != "GROUP" {
+            return Frame::Null;
         }
+        let others: Vec<String> = others.iter().map(SocketAddr::to_string).collect();
+        let speaker = if self.are_one { 0 } else { duke };
+        let texts = [
+            self.named[duke].clone().unwrap_or_default(),
+            others.join(" "),
+            self.nodes.clone(),
+            self.durability.to_owned(),
+            speaker.to_string(),
+            "0".to_owned(),
+        ];
+        Frame::Array(texts.map(Frame::bulk).into())
     }
-}
-
-fn texts(words: &[&str]) -> Frame {
-    let text = |word: &&str| Frame::bulk((*word).to_owned());
-    Frame::Array(words.iter().map(text).collect())
 }
 
 impl Electorate {
@@ -85,7 +65,6 @@ impl Electorate {
             named: vec![None; dukes],
             durability: "async",
             nodes: vec!["127.0.0.1:6379"; replicas + 1].join(" "),
-            are_former: false,
             are_one: false,
             asked: 0,
         }));
@@ -123,16 +102,6 @@ impl Electorate {
     /// How many questions they have answered, all together.
     pub(crate) fn asked(&self) -> usize {
         self.state.lock().unwrap().asked
-    }
-
-    /// They do not know `DUKE GROUP` from now on.
-    pub(crate) fn downgrade(&self) {
-        self.state.lock().unwrap().are_former = true;
-    }
-
-    /// They know it again.
-    pub(crate) fn upgrade(&self) {
-        self.state.lock().unwrap().are_former = false;
     }
 
     /// It is the first one who answers at all their addresses from now on.

@@ -43,15 +43,22 @@ impl Duke {
         let (successor, refusals) = (Arc::clone(&duke.successor), Arc::clone(&duke.refusals));
         let successor = move || *successor.lock().unwrap();
         let answer = move |words: &[&str]| match words {
-            ["DUKE", "GROUP", ..] => {
+            ["DUKE", "GROUP", "CONFIRMATIONS"] => {
                 asked.fetch_add(1, Ordering::Relaxed);
                 let master = has_moved
                     .load(Ordering::Relaxed)
                     .then(|| successor().to_string());
                 let nodes = "127.0.0.1:1 127.0.0.1:2 127.0.0.1:3";
                 Frame::command(
-                    [&master.unwrap_or_default(), "", nodes, "bounded", "duke"]
-                        .map(|it| Bytes::from(it.to_owned())),
+                    [
+                        &master.unwrap_or_default(),
+                        "",
+                        nodes,
+                        "bounded",
+                        "duke",
+                        "0",
+                    ]
+                    .map(|it| Bytes::from(it.to_owned())),
                 )
             }
             ["SENTINEL", "REPLICAS", _] => Frame::Array(vec![Frame::Null; 2]),

@@ -152,16 +152,12 @@ impl Group {
 }
 
 fn answer(report: &Report, words: &[&str]) -> Frame {
-    let ["DUKE", "GROUP", more @ ..] = words else {
+    if words != ["DUKE", "GROUP", "CONFIRMATIONS"] {
         return Frame::ok();
-    };
+    }
     let count = report.confirmations.to_string();
     let texts = [&report.master, "", &report.nodes, "bounded", "duke", &count];
-    Frame::command(
-        texts[..5 + more.len()]
-            .iter()
-            .map(|it| Bytes::from((*it).to_owned())),
-    )
+    Frame::command(texts.map(|it| Bytes::from(it.to_owned())))
 }
 
 fn is_silent(client: &Wire) -> bool {

@@ -94,10 +94,10 @@ fn record(listener: TcpListener) -> Arc<Mutex<Recorder>> {
     let reply = move |words: &[&str]| {
         let mut recorder = shared.lock().unwrap();
         recorder.requests.push(words.join(" "));
-        if words != ["DUKE", "GROUP"] {
+        if words != ["DUKE", "GROUP", "CONFIRMATIONS"] {
             return Frame::ok();
         }
-        let group = [recorder.master.as_str(), "", "", "async", "duke"];
+        let group = [recorder.master.as_str(), "", "", "async", "duke", "0"];
         Frame::command(group.map(|it| Bytes::from(it.to_owned())))
     };
     thread::spawn(move || {
