@@ -8,8 +8,8 @@ use std::fs;
 use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
 use std::path::PathBuf;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use serde_json::Value;
@@ -80,6 +80,18 @@ impl Permission {
     }
 }
 
+/// The agent's life cycle. It only moves forward, and may skip a phase.
+#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
+enum Phase {
+    NeverGranted,
+    /// The agent has or had the permission. The group may still be waiting for its replica after a withdrawal.
+    Granted,
+    /// The pod is stopping, so the agent starts no further server.
+    Stopping,
+    /// The stopping server has a replica. Dukes manage the group, whatever the file contains.
+    Replicated,
+}
+
 #[derive(Debug)]
 pub(crate) struct OnePod {
     file: PathBuf,
@@ -87,12 +99,7 @@ pub(crate) struct OnePod {
     dukes: Dukes,
     /// Whether the server that is starting is to be promoted.
     is_due: AtomicBool,
-    /// Whether the agent has ever had the permission. The group may still be waiting for its replica after a withdrawal.
-    was_granted: AtomicBool,
-    /// Whether the pod is stopping, so that the agent starts no further server.
-    is_stopping: AtomicBool,
-    /// Whether a stopping server has a replica. Dukes then manage the group, whatever the file says.
-    has_replica: AtomicBool,
+    phase: Mutex<Phase>,
 }
 
 impl OnePod {
@@ -102,10 +109,20 @@ impl OnePod {
             settings: settings.clone(),
             dukes,
             is_due: AtomicBool::new(false),
-            was_granted: AtomicBool::new(false),
-            is_stopping: AtomicBool::new(false),
-            has_replica: AtomicBool::new(false),
+            phase: Mutex::new(Phase::NeverGranted),
         })
+    }
+
+    fn phase(&self) -> MutexGuard<'_, Phase> {
+        self.phase.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Moves on to `next` unless the agent is past it, and returns the previous phase.
+    fn advance(&self, next: Phase) -> Phase {
+        let mut phase = self.phase();
+        let previous = *phase;
+        *phase = previous.max(next);
+        previous
     }
 
     fn read(&self) -> io::Result<Option<Permission>> {
@@ -128,8 +145,7 @@ impl OnePod {
     /// Keeps a stopping master serving until it has a replica, for as long as the operator reports that it is adding one.
     pub(crate) async fn await_replica(&self, monitor: &Monitor, status: &Status) {
         self.is_due.store(false, Ordering::Relaxed);
-        self.is_stopping.store(true, Ordering::Relaxed);
-        if self.was_granted.load(Ordering::Relaxed) {
+        if self.advance(Phase::Stopping) == Phase::Granted {
             status.delay_stop(FIRST_DELAY);
         }
         while status.stops_at() > Some(Instant::now()) {
@@ -138,7 +154,7 @@ impl OnePod {
                 Some(Role::Master { replicas: 0 }) | None => sleep(REPLICA_POLL).await,
                 Some(Role::Replica(Replication::Nobody)) => return,
                 Some(Role::Master { .. } | Role::Replica(_)) => {
-                    self.has_replica.store(true, Ordering::Relaxed);
+                    self.advance(Phase::Replicated);
                     self.dukes.set_absent(false);
                     return;
                 }
@@ -200,16 +216,17 @@ impl OnePod {
         discovery: &mut Option<Discovery>,
     ) -> io::Result<Option<&'static str>> {
         let permission = self.read()?;
-        let may_promote =
-            |it: &Permission| it.is_granted && !self.is_stopping.load(Ordering::Relaxed);
+        let phase = *self.phase();
+        let may_promote = |it: &Permission| it.is_granted && phase < Phase::Stopping;
         let stage = permission
             .as_ref()
             .map(|it| if may_promote(it) { OFFERED } else { WITHDRAWN });
-        let has_replica = self.has_replica.load(Ordering::Relaxed);
+        let has_replica = phase == Phase::Replicated;
         let granted = permission.filter(|it| it.is_granted && !has_replica);
         self.dukes.set_absent(granted.is_some());
-        self.was_granted
-            .fetch_or(granted.is_some(), Ordering::Relaxed);
+        if granted.is_some() {
+            self.advance(Phase::Granted);
+        }
         match (granted, discovery.as_ref()) {
             (Some(permission), Some(running)) => running.update(permission),
             (Some(permission), None) => {
