@@ -13,10 +13,6 @@ use crate::number;
 
 /// The longest inline command, and the longest line that holds a length, in bytes.
 const LINE_BYTES_MAX: usize = 64 * 1024;
-/// The most words of a request while a password is still to be given.
-const UNAUTHENTICATED_WORDS_MAX: usize = 10;
-/// The longest word of a request while a password is still to be given, in bytes.
-const UNAUTHENTICATED_WORD_BYTES_MAX: usize = 16 * 1024;
 /// What a decoded word costs beside its bytes: its handle, spare room for handles, and the allocator's smallest block.
 const WORD_OVERHEAD_BYTES: usize = 96;
 
@@ -55,12 +51,6 @@ pub enum RequestError {
     /// A line with the number of words does not end.
     #[error("Protocol error: too big mbulk count string")]
     TooBigMultibulkCount,
-    /// A word longer than is taken before a password was given.
-    #[error("Protocol error: unauthenticated bulk length")]
-    UnauthenticatedBulkLength,
-    /// More words than are taken before a password was given.
-    #[error("Protocol error: unauthenticated multibulk length")]
-    UnauthenticatedMultibulkLength,
     /// Quotes of an inline command do not match.
     #[error("Protocol error: unbalanced quotes in request")]
     UnbalancedQuotes,
@@ -94,7 +84,6 @@ impl Default for RequestLimit {
 #[derive(Debug)]
 pub struct RequestDecoder {
     limit: RequestLimit,
-    password_needed: bool,
     stage: Stage,
     /// How far the current line was searched for its end.
     searched: usize,
@@ -119,15 +108,9 @@ impl RequestDecoder {
     pub const fn new(limit: RequestLimit) -> Self {
         Self {
             limit,
-            password_needed: false,
             stage: Stage::Start,
             searched: 0,
         }
-    }
-
-    /// Tells whether the client still has to give a password, and so may send only little.
-    pub const fn require_password(&mut self, needed: bool) {
-        self.password_needed = needed;
     }
 
     /// Whether nothing of the next request was taken or looked at yet.
@@ -214,9 +197,6 @@ impl RequestDecoder {
         if missing > self.limit.words {
             return Err(RequestError::InvalidMultibulkLength);
         }
-        if self.password_needed && missing > UNAUTHENTICATED_WORDS_MAX {
-            return Err(RequestError::UnauthenticatedMultibulkLength);
-        }
         if missing > 0 {
             let words = Vec::with_capacity(missing.min(16));
             self.stage = Stage::Words {
@@ -289,9 +269,6 @@ impl RequestDecoder {
         let total = taken_bytes.saturating_add(length);
         if length > self.limit.word_bytes || total > self.limit.request_bytes {
             return Err(RequestError::InvalidBulkLength);
-        }
-        if self.password_needed && length > UNAUTHENTICATED_WORD_BYTES_MAX {
-            return Err(RequestError::UnauthenticatedBulkLength);
         }
         *word_bytes = Some(length);
         Ok(true)

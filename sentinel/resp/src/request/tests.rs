@@ -8,9 +8,8 @@ use crate::frame::{Frame, Protocol, encode};
 type Outcome = (Vec<Vec<Bytes>>, Option<RequestError>);
 
 /// Feeds `input` in pieces that end at `cuts` and collects all requests up to the first error.
-fn decoded(input: &[u8], cuts: &[usize], password_needed: bool) -> Outcome {
+fn decoded(input: &[u8], cuts: &[usize]) -> Outcome {
     let mut decoder = RequestDecoder::new(RequestLimit::default());
-    decoder.require_password(password_needed);
     let (mut buffer, mut requests) = (BytesMut::new(), Vec::new());
     let mut ends: Vec<usize> = cuts.iter().map(|cut| cut % (input.len() + 1)).collect();
     ends.extend([0, input.len()]);
@@ -29,7 +28,7 @@ fn decoded(input: &[u8], cuts: &[usize], password_needed: bool) -> Outcome {
 }
 
 fn refused(input: &[u8]) -> String {
-    format!("ERR {}", decoded(input, &[], false).1.expect("a refusal"))
+    format!("ERR {}", decoded(input, &[]).1.expect("a refusal"))
 }
 
 fn words(words: &[&'static str]) -> Vec<Bytes> {
@@ -42,7 +41,7 @@ fn words(words: &[&'static str]) -> Vec<Bytes> {
 #[test]
 fn arrays_inline_commands_and_empty_lines_may_be_mixed() {
     let input = b"PING\r\n\r\n\n*0\r\n*-1\r\n*2\r\n$4\r\nPING\r\n$0\r\n\r\nrole\n";
-    let (requests, error) = decoded(input, &[], false);
+    let (requests, error) = decoded(input, &[]);
     assert_eq!(
         requests,
         [words(&["PING"]), words(&["PING", ""]), words(&["role"])]
@@ -95,20 +94,11 @@ fn refusals_are_worded_as_by_the_server() {
 }
 
 #[test]
-fn a_client_without_its_password_may_send_only_little() {
-    let error = decoded(b"*11\r\n", &[], true).1;
-    assert_eq!(error, Some(RequestError::UnauthenticatedMultibulkLength));
-    let error = decoded(b"*1\r\n$16385\r\n", &[], true).1;
-    assert_eq!(error, Some(RequestError::UnauthenticatedBulkLength));
-    assert_eq!(decoded(b"*10\r\n$16384\r\n", &[], true).1, None);
-}
-
-#[test]
 fn the_words_of_a_request_have_a_limit_together() {
     let word = [b"$60000\r\n".as_slice(), &vec![b'x'; 60_000], b"\r\n"].concat();
     let input = [b"*5\r\n".as_slice(), &word.repeat(5)].concat();
     assert_eq!(
-        decoded(&input, &[], false).1,
+        decoded(&input, &[]).1,
         Some(RequestError::InvalidBulkLength)
     );
 }
@@ -117,7 +107,7 @@ fn the_words_of_a_request_have_a_limit_together() {
 fn a_browser_led_astray_is_cut_off() {
     let input = b"POST / HTTP/1.1\r\nHost: localhost\r\n\r\nSHUTDOWN\r\n";
     assert_eq!(
-        decoded(input, &[], false),
+        decoded(input, &[]),
         (Vec::new(), Some(RequestError::ForeignProtocol))
     );
 }
@@ -151,12 +141,11 @@ proptest! {
     fn any_bytes_in_any_pieces_give_the_same_requests(
         input in junk(),
         cuts in prop::collection::vec(any::<usize>(), 0..12),
-        password_needed: bool,
     ) {
-        let whole = decoded(&input, &[], password_needed);
-        prop_assert_eq!(&decoded(&input, &cuts, password_needed), &whole);
+        let whole = decoded(&input, &[]);
+        prop_assert_eq!(&decoded(&input, &cuts), &whole);
         let bytewise: Vec<usize> = (0..=input.len()).collect();
-        prop_assert_eq!(&decoded(&input, &bytewise, password_needed), &whole);
+        prop_assert_eq!(&decoded(&input, &bytewise), &whole);
         prop_assert!(whole.0.iter().all(|words| !words.is_empty()));
     }
 
@@ -174,6 +163,6 @@ proptest! {
         for words in &requests {
             encode(&Frame::command(words.iter().cloned()), Protocol::Resp2, &mut buffer);
         }
-        prop_assert_eq!(decoded(&buffer, &cuts, false), (requests, None));
+        prop_assert_eq!(decoded(&buffer, &cuts), (requests, None));
     }
 }
