@@ -15,9 +15,10 @@ mod metrics;
 mod open;
 mod ready;
 mod run;
-pub mod secret;
+mod secret;
 pub mod store;
 
 pub use connection::{ListenError, LocalError, TlsError};
 pub use error::RunError;
 pub use run::run;
+pub use secret::SecretError;

@@ -26,7 +26,7 @@ use crate::error::RunError;
 use crate::event_loop::{Ended, EventLoop, Links, channels};
 use crate::log::{self, LogFile};
 use crate::ready::Ready;
-use crate::store::{Form, Store, recover};
+use crate::store::{Form, Instance, Store, recover};
 
 /// Where the process's number is written if it goes to the background and nobody said where. Redis: the same.
 const PIDFILE: &str = "/var/run/redis.pid";
@@ -71,7 +71,7 @@ pub(crate) fn assemble(
         tls_port = conf.server.tls_port,
         "started"
     );
-    let store = Store::start(path, Form::Plain, senders.durable);
+    let (store, _writer) = Store::start(path, Form::Plain, Instance::default(), senders.durable);
     tokio::spawn(watch.run(senders.errands.clone()));
     let files = Files {
         server: conf.server.clone(),

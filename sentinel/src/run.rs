@@ -56,8 +56,7 @@ pub async fn run(config: &Path, lines: &[String]) -> Result<(), RunError> {
     let text = sentinel_conf::decode(&store::recover(bytes));
     if sentinel_conf::is_closed(&text) {
         log::start(None, None);
-        let (settings, is_cluster) = configure(text, lines)?;
-        let (driver, writer) = assemble(settings, is_cluster)?;
+        let (driver, writer) = assemble(configure(text, lines)?)?;
         tokio::select! {
             _ = terminate.recv() => info!(signal = "SIGTERM", "ended"),
             _ = interrupt.recv() => info!(signal = "SIGINT", "ended"),
@@ -110,20 +109,18 @@ pub async fn run(config: &Path, lines: &[String]) -> Result<(), RunError> {
     Ok(())
 }
 
-/// Reads the configuration: the file's lines, then those of the command line. Also returns whether it selects Cluster mode.
-fn configure(mut text: String, lines: &[String]) -> Result<(Settings, bool), RunError> {
+/// Reads the configuration: the file's lines, then those of the command line.
+fn configure(mut text: String, lines: &[String]) -> Result<Settings, RunError> {
     for line in lines {
         text.push('\n');
         text.push_str(line);
     }
-    let settings = settings::parse(&text).map_err(RunError::Config)?;
-    Ok((settings, settings::is_cluster(&text)))
+    settings::parse(&text).map_err(RunError::Config)
 }
 
 /// Opens every socket, then starts all tasks; returns the driver, and the task that writes its state.
 fn assemble(
     mut settings: Settings,
-    is_cluster: bool,
 ) -> Result<(impl Future<Output = ()>, JoinHandle<()>), RunError> {
     let (users, secrets) = (settings.users.clone(), secret::all(&settings.users)?);
     let instance = Instance::from_environment();
@@ -149,15 +146,10 @@ fn assemble(
         tokio::spawn(certificates.run(senders.errands.clone()));
     }
     let state = settings.state.clone();
-    let (store, writer) = Store::spawn(state, Form::Sealed, instance, senders.durable);
+    let (store, writer) = Store::start(state, Form::Sealed, instance, senders.durable);
     let limits = limits(settings.clients_max);
     let external_port = Port::external(limits.clients_max);
-    let start = if is_cluster {
-        Engine::for_shard
-    } else {
-        Engine::new
-    };
-    let engine = start(settings, secrets, kept, rand::random(), Time::default());
+    let engine = Engine::new(settings, secrets, kept, rand::random(), Time::default());
     let shared = Shared::start(Driver::new(engine, limits), None, senders.clients);
     for listener in metrics.into_iter().flatten() {
         tokio::spawn(metrics::serve(tls.http_port(listener), Arc::clone(&shared)));

@@ -114,7 +114,7 @@ pub(crate) async fn watch(
 /// # Errors
 ///
 /// A file that gives no password.
-pub fn read(folder: &Path, user: &str) -> Result<String, SecretError> {
+fn read(folder: &Path, user: &str) -> Result<String, SecretError> {
     let path = folder.join(user);
     let text = match fs::read_to_string(&path) {
         Ok(text) => text,
@@ -135,7 +135,7 @@ pub fn read(folder: &Path, user: &str) -> Result<String, SecretError> {
 /// # Errors
 ///
 /// A file that is there and gives no password.
-pub fn read_optional(folder: &Path, user: &str) -> Result<String, SecretError> {
+fn read_optional(folder: &Path, user: &str) -> Result<String, SecretError> {
     match read(folder, user) {
         Err(SecretError::Missing { .. }) => Ok(String::new()),
         read => read,

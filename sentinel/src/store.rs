@@ -110,7 +110,7 @@ fn read_flushed(path: &Path) -> io::Result<Vec<u8>> {
 
 /// What became of a state.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Written {
+pub(crate) enum Written {
     /// Everything up to this sequence is durable.
     Durable(u64),
     /// This one could not be written; it is tried again.
@@ -119,7 +119,7 @@ pub enum Written {
 
 /// How a file is written.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Form {
+pub(crate) enum Form {
     /// As it is: a file that people write, too.
     Plain,
     /// Twice, and with seals that tell a damaged copy from a whole one.
@@ -131,7 +131,7 @@ pub enum Form {
 /// A newer state replaces an older one that was not begun yet; the acknowledgement of a sequence
 /// therefore stands for all before it.
 #[derive(Debug)]
-pub struct Store {
+pub(crate) struct Store {
     wanted: watch::Sender<Option<Save>>,
     instance: Instance,
 }
@@ -144,14 +144,9 @@ struct Save {
 }
 
 impl Store {
-    /// Starts the writer; what becomes of every state is sent to `written`.
-    #[must_use]
-    pub fn start(path: PathBuf, form: Form, written: mpsc::UnboundedSender<Written>) -> Self {
-        Self::spawn(path, form, Instance::default(), written).0
-    }
-
-    /// Like [`Store::start`], and labels every state with `instance`. The task syncs the file and ends once the store is dropped.
-    pub(crate) fn spawn(
+    /// Starts the writer, which labels every state with `instance` and reports each outcome to `written`. The task syncs the file and
+    /// ends once the store is dropped.
+    pub(crate) fn start(
         path: PathBuf,
         form: Form,
         instance: Instance,
@@ -168,12 +163,7 @@ impl Store {
         (Self { wanted, instance }, writer)
     }
 
-    /// Asks for `text` to be made durable; returns at once.
-    pub fn save(&self, sequence: u64, text: String) {
-        self.write(sequence, text, true);
-    }
-
-    /// The same. A state that `needs_sync` must also survive a power loss.
+    /// Asks for `text` to be stored, and returns at once. A state that `needs_sync` must also survive a power loss.
     pub(crate) fn write(&self, sequence: u64, text: String, needs_sync: bool) {
         self.wanted.send_replace(Some(Save {
             sequence,
@@ -372,8 +362,9 @@ mod tests {
         };
         fs::write(folder.state(), "a\n").unwrap();
         let (sender, mut durable) = mpsc::unbounded_channel();
-        let store = Store::start(folder.state(), Form::Plain, sender);
-        store.save(1, "b\n".into());
+        let (store, _writer) =
+            Store::start(folder.state(), Form::Plain, Instance::default(), sender);
+        store.write(1, "b\n".into(), true);
         assert_eq!(durable.recv().await, Some(Written::Durable(1)));
         assert_eq!(open(), 1);
         tokio::time::sleep(2 * LULL).await;
@@ -385,15 +376,20 @@ mod tests {
         let folder = Folder::new("failing");
         let inner = folder.0.join("inner");
         let (sender, mut durable) = mpsc::unbounded_channel();
-        let store = Store::start(inner.join("duke.state"), Form::Sealed, sender);
-        store.save(1, "a\n".into());
+        let (store, _writer) = Store::start(
+            inner.join("duke.state"),
+            Form::Sealed,
+            Instance::default(),
+            sender,
+        );
+        store.write(1, "a\n".into(), true);
         assert_eq!(durable.recv().await, Some(Written::Failed(1)));
         assert_eq!(
             durable.recv().await,
             Some(Written::Failed(1)),
             "tried again"
         );
-        store.save(2, "b\n".into());
+        store.write(2, "b\n".into(), true);
         fs::create_dir(&inner).unwrap();
         let end = loop {
             match durable.recv().await.unwrap() {

@@ -45,7 +45,7 @@ const SECOND_THOUGHT: Duration = Duration::from_millis(15);
 
 /// The Dukes of a group. Clones share what is learnt.
 #[derive(Clone, Debug)]
-pub struct Dukes {
+pub(crate) struct Dukes {
     /// `HOST:PORT` that leads to any one of them.
     pub(crate) service: String,
     /// Where they were when a majority agreed last.
@@ -71,7 +71,7 @@ type Lines = [Turns<Option<Link>>; 2];
 impl Dukes {
     /// Those of these settings.
     #[must_use]
-    pub fn new(settings: &Settings) -> Self {
+    pub(crate) fn new(settings: &Settings) -> Self {
         let (service, users) = (settings.dukes.clone(), settings.users.clone());
         let server = KeptLink::new(settings.server.clone(), users.clone());
         Self {

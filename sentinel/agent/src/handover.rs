@@ -38,7 +38,7 @@ const HOLD: Duration = Duration::from_secs(1);
 
 /// How a hand-over ended.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Outcome {
+pub(crate) enum Outcome {
     /// The server was master, and another one is now.
     HandedOver,
     /// The server is no master.
@@ -72,7 +72,7 @@ enum Reply {
 
 /// One hand-over.
 #[derive(Debug)]
-pub struct Handover<'a> {
+pub(crate) struct Handover<'a> {
     monitor: &'a Monitor,
     dukes: &'a Dukes,
     begun: Instant,
@@ -85,7 +85,7 @@ pub struct Handover<'a> {
 impl<'a> Handover<'a> {
     /// Of the monitored server, by the Dukes; it has to be over in `grace`.
     #[must_use]
-    pub fn new(monitor: &'a Monitor, dukes: &'a Dukes, grace: Duration) -> Self {
+    pub(crate) fn new(monitor: &'a Monitor, dukes: &'a Dukes, grace: Duration) -> Self {
         let begun = Instant::now();
         let reserve = RESERVE.max(grace / 3).min(grace / 2);
         Self {
@@ -100,12 +100,12 @@ impl<'a> Handover<'a> {
 
     /// When it has to be over, so that the server has time to stop.
     #[must_use]
-    pub const fn deadline(&self) -> Instant {
+    pub(crate) const fn deadline(&self) -> Instant {
         self.deadline
     }
 
     /// Carries it out; again, if it is called again.
-    pub async fn run(&mut self) -> Outcome {
+    pub(crate) async fn run(&mut self) -> Outcome {
         let (begun, deadline) = (self.begun, self.deadline);
         let outcome = timeout_at(deadline, self.attempts()).await;
         let outcome = outcome.unwrap_or(Outcome::TimeUp);

@@ -13,9 +13,9 @@
 //! In Cluster mode it also gives the server its identity, and attaches it to the master that the Dukes report (`shard`).
 //! In a group of one pod it stands in for the Dukes, and only there does it promote its server (`one_pod`).
 
-pub mod dukes;
+mod dukes;
 mod gate;
-pub mod handover;
+mod handover;
 pub mod http;
 mod lease;
 pub mod lineage;

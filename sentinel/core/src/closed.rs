@@ -175,13 +175,8 @@ impl Closed {
         engine.sync_roster();
         engine.emit(Output::Control(Control::Ready(engine.durable.memory)));
         engine.advance();
+        engine.shard = engine.settings.cluster.then(Shard::default);
         engine
-    }
-
-    /// Selects Cluster mode, before the first input.
-    pub(crate) fn in_cluster_mode(mut self) -> Self {
-        self.shard = Some(Shard::default());
-        self
     }
 
     /// Takes one thing that happened.

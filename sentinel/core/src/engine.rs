@@ -42,19 +42,6 @@ impl Engine {
         Self(Rules::Closed(Box::new(closed)))
     }
 
-    /// Like [`Engine::new`], for a group that is one shard of a cluster: see [`crate::settings::is_cluster`].
-    #[must_use]
-    pub fn for_shard(
-        settings: Settings,
-        secrets: Secrets,
-        kept: Option<Durable>,
-        seed: u64,
-        now: Time,
-    ) -> Self {
-        let closed = Closed::new(settings, secrets, kept, seed, now);
-        Self(Rules::Closed(Box::new(closed.in_cluster_mode())))
-    }
-
     /// A Duke that watches whatever its sentinel.conf names, as stock Sentinel does. The conf is its
     /// memory, too: every [`Output::Persist`] holds the whole file as it is to be.
     #[must_use]
@@ -96,16 +83,6 @@ impl Engine {
         match &mut self.0 {
             Rules::Closed(closed) => closed.broken.set(mutant),
             Rules::Open(open) => open.broken.set(mutant),
-        }
-    }
-
-    /// Breaks a rule of Cluster mode from now on.
-    #[cfg(feature = "mutation")]
-    pub fn mutate_shard(&mut self, mutant: crate::ShardMutant) {
-        if let Rules::Closed(closed) = &mut self.0
-            && let Some(shard) = &mut closed.shard
-        {
-            shard.mutate(mutant);
         }
     }
 

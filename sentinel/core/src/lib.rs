@@ -73,7 +73,7 @@ pub use group::{
 };
 pub use id::{ClientId, LinkId, RequestId, ScriptId};
 pub use input::{ClientInput, DiskInput, ErrandInput, Input, LinkError, LinkInput, ScriptEnd};
-pub use mutation::{DriverMutant, Mutant, ShardMutant};
+pub use mutation::{DriverMutant, Mutant};
 pub use open::OpenView;
 pub use output::{Control, Errand, LogLevel, Output};
 pub use secret::Secrets;

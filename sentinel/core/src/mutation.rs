@@ -16,6 +16,8 @@ pub enum Mutant {
     CountStrangers,
     /// The old master makes way although its clients' writes may not be held any more.
     DemoteLate,
+    /// In Cluster mode, a promotion forgets no server.
+    ForgetNothing,
     /// Who stands for election goes on when the master is back.
     GoOnWithoutReason,
     /// A hello of an older generation is believed.
@@ -30,8 +32,12 @@ pub enum Mutant {
     IgnoreReplicas,
     /// Who stands or votes does not look which list of Dukes it holds, or the other one.
     IgnoreRosters,
+    /// In Cluster mode, servers are promoted during a resharding step, with the slots of before it.
+    IgnoreSteps,
     /// Nothing speaks for a silent master.
     IgnoreVetoes,
+    /// In Cluster mode, a server is promoted although its view gives the shard slots of another one.
+    IgnoreViews,
     /// A master that made way for nothing does not get its role back.
     KeepRole,
     /// Who leads counts its own vote before that is on disk.
@@ -88,18 +94,6 @@ pub enum DriverMutant {
     AcknowledgeEarly,
     /// A state is written without epochs and votes.
     ForgetEpochs,
-}
-
-/// A rule of Cluster mode that is broken on purpose.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-#[non_exhaustive]
-pub enum ShardMutant {
-    /// A promotion forgets no server.
-    ForgetNothing,
-    /// Servers are promoted during a resharding step, with the slots of before it.
-    IgnoreSteps,
-    /// A server is promoted although its view gives the shard slots of another one.
-    IgnoreViews,
 }
 
 /// The rule that is broken here, if one is.

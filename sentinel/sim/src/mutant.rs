@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, fmt, str::FromStr};
 
-use duke_core::{DriverMutant, Mutant, ShardMutant};
+use duke_core::{DriverMutant, Mutant};
 
 use crate::options::group::Group;
 
@@ -13,8 +13,6 @@ pub enum Mutation {
     Engine(Mutant),
     /// One of its driver's.
     Driver(DriverMutant),
-    /// One of Cluster mode.
-    Shard(ShardMutant),
 }
 
 impl Mutation {
@@ -64,9 +62,9 @@ impl Mutation {
 
     /// Those of Cluster mode.
     pub const SHARD: [Self; 3] = [
-        Self::Shard(ShardMutant::ForgetNothing),
-        Self::Shard(ShardMutant::IgnoreSteps),
-        Self::Shard(ShardMutant::IgnoreViews),
+        Self::Engine(Mutant::ForgetNothing),
+        Self::Engine(Mutant::IgnoreSteps),
+        Self::Engine(Mutant::IgnoreViews),
     ];
 
     /// Those of an open group.
@@ -102,7 +100,6 @@ impl fmt::Display for Mutation {
         match self {
             Self::Engine(mutant) => write!(f, "{mutant:?}"),
             Self::Driver(mutant) => write!(f, "{mutant:?}"),
-            Self::Shard(mutant) => write!(f, "{mutant:?}"),
         }
     }
 }

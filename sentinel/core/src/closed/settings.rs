@@ -36,6 +36,8 @@ pub struct Settings {
     pub aliases: Vec<String>,
     /// Whether a failed master is replaced without a request, `duke automatic-failover yes|no`.
     pub automatic_failover: bool,
+    /// Whether the servers are one shard of a cluster, `duke cluster yes|no`.
+    pub cluster: bool,
     /// The port for clients, operator and other Dukes.
     pub port: u16,
     /// The addresses to listen on; all of IPv4 unless given.
@@ -194,6 +196,7 @@ pub fn parse(text: &str) -> Result<Settings, SettingsError> {
         group: String::new(),
         aliases: Vec::new(),
         automatic_failover: true,
+        cluster: false,
         port: PORT,
         bind: Vec::new(),
         state: PathBuf::new(),
@@ -251,17 +254,12 @@ pub fn parse(text: &str) -> Result<Settings, SettingsError> {
     Ok(settings)
 }
 
-/// Whether a configuration selects Cluster mode with `duke cluster yes`. [`Settings`] does not record that.
-#[must_use]
-pub fn is_cluster(text: &str) -> bool {
-    let value = |line: &str| {
-        let line = line.to_ascii_lowercase();
-        match line.split_whitespace().collect::<Vec<_>>()[..] {
-            ["duke", "cluster", value] => Some(value == "yes"),
-            _ => None,
-        }
-    };
-    text.lines().rev().find_map(value).unwrap_or(false)
+fn yes_or_no(word: &str) -> Result<bool, String> {
+    match word {
+        "yes" => Ok(true),
+        "no" => Ok(false),
+        _ => Err("argument must be 'yes' or 'no'".to_owned()),
+    }
 }
 
 enum Line {
@@ -284,18 +282,13 @@ fn read_line(words: &[&str], settings: &mut Settings) -> Result<Line, String> {
         }
         (["maxclients", _], [_, value]) => settings.clients_max = number(value)?,
         // The shell needs no working directory: every path in a closed group's file is absolute.
-        // Cluster mode is read by `is_cluster`.
-        (["dir", _] | ["duke", "cluster", "yes" | "no"], _) => {}
+        (["dir", _], _) => {}
         (["duke", "group", _], [_, _, name]) => return Ok(Line::Group((*name).to_owned())),
         (["duke", "alias", _], [_, _, name]) => add_alias(&mut settings.aliases, name)?,
         (["duke", "automatic-failover", value], _) => {
-            settings.automatic_failover = match *value {
-                "yes" => true,
-                "no" => false,
-                _ => return Err("argument must be 'yes' or 'no'".to_owned()),
-            };
+            settings.automatic_failover = yes_or_no(value)?;
         }
-        (["duke", "cluster", _], _) => return Err("argument must be 'yes' or 'no'".to_owned()),
+        (["duke", "cluster", value], _) => settings.cluster = yes_or_no(value)?,
         (["duke", "state", _], [_, _, path]) => settings.state = PathBuf::from(path),
         (["duke", "users", _], [_, _, path]) => settings.users = PathBuf::from(path),
         (["duke", "ready-port", _], [_, _, value]) => settings.ready_port = Some(number(value)?),
@@ -405,6 +398,9 @@ impl Settings {
         if !self.automatic_failover {
             lines.push("duke automatic-failover no".to_owned());
         }
+        if self.cluster {
+            lines.push("duke cluster yes".to_owned());
+        }
         lines.push(format!("duke state {}", self.state.display()));
         if !self.users.as_os_str().is_empty() {
             lines.push(format!("duke users {}", self.users.display()));
@@ -497,6 +493,7 @@ mod tests {
                 |(group, ports, bind, paths, clients_max, announce_ip, master)| Settings {
                     aliases: vec![format!("{group}-alias")],
                     automatic_failover: clients_max % 2 == 0,
+                    cluster: clients_max % 3 == 0,
                     group,
                     port: ports.0,
                     bind,

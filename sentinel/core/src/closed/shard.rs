@@ -36,7 +36,6 @@ use crate::{
     closed::{Closed, link::purpose::Purpose, node::Node},
     group::succession::{POLL, transaction::NO_ONE},
     info::Info,
-    mutation::{Broken, ShardMutant},
     session::report::Fields,
     time::Time,
 };
@@ -55,19 +54,9 @@ pub(crate) struct Shard {
     last_promotion: Option<(u64, SocketAddr)>,
     /// The last epoch in which this Duke disconnected the other Dukes from each server.
     disconnects: BTreeMap<SocketAddr, u64>,
-    broken: Broken<ShardMutant>,
 }
 
 impl Shard {
-    #[cfg(feature = "mutation")]
-    pub(crate) fn mutate(&mut self, mutant: ShardMutant) {
-        self.broken.set(mutant);
-    }
-
-    fn ignores_steps(&self) -> bool {
-        self.broken.is(ShardMutant::IgnoreSteps)
-    }
-
     fn record_progress(&mut self, progress: Progress) {
         self.progress = progress;
     }

@@ -111,7 +111,10 @@ impl Duke {
             slow: 0,
             busy: 0,
             fails: false,
-            settings: settings::parse(&text).expect("the options make a configuration"),
+            settings: settings::Settings {
+                cluster: options.shard.is_some(),
+                ..settings::parse(&text).expect("the options make a configuration")
+            },
             links: Vec::new(),
             clock: Clock {
                 ahead_millis: 0,
@@ -170,9 +173,6 @@ impl World {
         if let Some(Mutation::Engine(mutant)) = self.options.mutation {
             engine.mutate(mutant);
         }
-        if let Some(Mutation::Shard(mutant)) = self.options.mutation {
-            engine.mutate_shard(mutant);
-        }
         let mut driver = Driver::new(engine, LIMITS);
         if let Some(Mutation::Driver(mutant)) = self.options.mutation {
             driver.mutate(mutant);
@@ -202,12 +202,7 @@ impl World {
             agent,
             clients: None,
         };
-        let start = if self.shard.is_some() {
-            Engine::for_shard
-        } else {
-            Engine::new
-        };
-        start(one.settings.clone(), secrets, kept, seed, now)
+        Engine::new(one.settings.clone(), secrets, kept, seed, now)
     }
 
     /// A Duke's process dies; without power nobody is told. `lucky` if what its disk was writing had got

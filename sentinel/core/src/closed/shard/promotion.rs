@@ -10,7 +10,7 @@ use std::net::SocketAddr;
 use super::{servers::Report, transaction};
 use crate::{
     closed::{Closed, link::purpose::Purpose, node::Node},
-    mutation::ShardMutant,
+    mutation::Mutant,
 };
 
 /// Why a server is not promoted, whatever data it has.
@@ -64,8 +64,7 @@ impl Closed {
         if self.was_reconnected(node) {
             return Some(Bar::Reconnected);
         }
-        let is_right =
-            view.shard_slots.is_subset(&slots) || shard.broken.is(ShardMutant::IgnoreViews);
+        let is_right = view.shard_slots.is_subset(&slots) || self.broken.is(Mutant::IgnoreViews);
         (!is_right).then_some(Bar::StaleView)
     }
 
@@ -131,7 +130,7 @@ impl Closed {
             return None;
         }
         let mut forgotten = self.rivals(report, epoch);
-        if shard.broken.is(ShardMutant::ForgetNothing) {
+        if self.broken.is(Mutant::ForgetNothing) {
             forgotten.clear();
         }
         let (view, slots) = (&report.view, self.certain_slots());

@@ -10,6 +10,7 @@ use duke_resp::Frame;
 use crate::{
     closed::{Closed, durable::Durable, node::Node},
     group::slots::{Assignment, Slots},
+    mutation::Mutant,
     words::{Words, shortened, wrong_arity},
 };
 
@@ -60,7 +61,7 @@ impl Closed {
     pub(super) fn certain_slots(&self) -> Option<Cow<'_, Slots>> {
         let assignment = self.durable.roster.assignment();
         let shard = self.shard.as_ref().filter(|_| assignment.version > 0)?;
-        if assignment.step.is_empty() || shard.ignores_steps() {
+        if assignment.step.is_empty() || self.broken.is(Mutant::IgnoreSteps) {
             return Some(Cow::Borrowed(&assignment.slots));
         }
         (shard.progress == Progress::Finished).then(|| Cow::Owned(assignment.after_step()))
