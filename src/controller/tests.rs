@@ -94,6 +94,12 @@ fn key() -> NamespacedName {
     ("tea".to_owned(), "oolong".to_owned())
 }
 
+/// As much of a data pod's spec as the operator needs to manage it.
+fn data_pod_spec() -> Value {
+    let mount = json!({ "name": "agent", "mountPath": "/etc/agent" });
+    json!({ "containers": [{ "name": "installer", "volumeMounts": [mount] }] })
+}
+
 /// A Pipeline that has exactly what its spec says, without the defaults of a new group.
 fn cluster(spec: &Value) -> Api {
     let api = new_group(spec);
@@ -316,7 +322,7 @@ async fn a_former_master_that_keeps_its_label_keeps_others_from_theirs_only() {
         let metadata = json!({ "name": name, "namespace": "tea", "uid": name });
         api.put(
             &path(ordinal),
-            json!({ "apiVersion": "v1", "kind": "Pod", "metadata": metadata }),
+            json!({ "apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": data_pod_spec() }),
         );
     }
     api.forbid(&path(0));
@@ -369,7 +375,7 @@ async fn a_pod_is_not_taken_beside_one_that_somebody_else_takes() {
     let metadata = json!({ "name": "pipeline-oolong-1", "namespace": "tea", "uid": "one" });
     api.put(
         path,
-        json!({ "apiVersion": "v1", "kind": "Pod", "metadata": metadata }),
+        json!({ "apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": data_pod_spec() }),
     );
     let action = Action::Api(ApiRequest::DeletePod {
         name: "pipeline-oolong-1".to_owned(),

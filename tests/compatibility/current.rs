@@ -71,7 +71,7 @@ const LABELS: &[&str] = &[
 /// Reasons of events that are only literals in private code: their source file, and the reasons.
 const LITERALS: [(&str, &str); 2] = [
     (
-        "src/controller/plan/step/maintenance.rs",
+        "src/controller/plan/step/api.rs",
         "ExpandingVolume ResizedPod",
     ),
     (

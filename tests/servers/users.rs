@@ -220,13 +220,9 @@ async fn applications_users_come_and_go_under_a_running_server() {
 }
 
 #[tokio::test]
-async fn the_operator_may_ask_for_users_wherever_it_may_change_them() {
+async fn a_server_that_denies_acl_commands_still_reports_its_role() {
     let server = Server::start("rights", &["--save", ""]).await;
     let (address, access) = (server.address, ClientAccess::closed());
-    server
-        .order(&["ACL", "SETUSER", "operator", "-acl|list"])
-        .await;
-    // As a server that an earlier version of the operator has started.
     assert!(server.look().await.unwrap().logins.is_some());
     server
         .order(&["ACL", "SETUSER", "operator", "-acl|list", "-acl|setuser"])

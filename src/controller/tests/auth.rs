@@ -210,6 +210,7 @@ async fn a_group_taken_over_by_a_new_pipeline_stays_open_only_while_it_runs() {
                     "apiVersion": "apps/v1", "kind": "StatefulSet", "name": "pipeline-oolong", "uid": uid,
                 }],
             },
+            "spec": super::data_pod_spec(),
             "status": { "phase": phase },
         });
         api.put("/api/v1/namespaces/tea/pods/pipeline-oolong-0", pod);

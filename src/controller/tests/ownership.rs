@@ -169,6 +169,7 @@ async fn pods_of_an_earlier_pipeline_whose_passwords_are_gone_go_with_it() {
             "metadata": {
                 "name": "pipeline-oolong-0", "namespace": "tea", "uid": "p", "labels": labels,
             },
+            "spec": super::data_pod_spec(),
             "status": { "phase": "Running" },
         }),
     );
@@ -282,6 +283,7 @@ async fn a_secret_lost_while_no_operator_ran_is_not_replaced_under_running_serve
                     "kubernetes.lol/component": "pipeline",
                 },
             },
+            "spec": super::data_pod_spec(),
             "status": { "phase": "Running" },
         }),
     );

@@ -43,6 +43,7 @@ async fn group() -> Api {
             "name": "pipeline-oolong-0", "namespace": "tea",
             "labels": label::all("oolong", label::Component::Data),
         },
+        "spec": super::data_pod_spec(),
         "status": { "podIP": MASTER, "conditions": [{ "type": "Ready", "status": "True" }] },
     });
     api.put("/api/v1/namespaces/tea/pods/pipeline-oolong-0", pod);
