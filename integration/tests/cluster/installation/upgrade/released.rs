@@ -193,10 +193,14 @@ impl<'a> Upgrade<'a> {
 
     /// Checks that this tree's operator writes only the status of a group with old pods.
     async fn is_refused(&self) -> Result<()> {
-        let format = "jsonpath={.items[*].metadata.resourceVersion}";
+        let format = "jsonpath={range .items[*]}{.metadata.name}={.metadata.resourceVersion} {end}";
+        let kinds = "pods,services,secrets,configmaps,statefulsets,deployments";
+        // Kubernetes may still be finishing the pod of a backup.
         let words = [
             "get",
-            "pods,services,secrets,configmaps,statefulsets,deployments",
+            kinds,
+            "-l",
+            "kubernetes.lol/task!=backup",
             "-o",
             format,
         ];
