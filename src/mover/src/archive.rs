@@ -119,7 +119,7 @@ impl Archiver<'_> {
         };
         tokio::select! {
             loaded = self.load() => loaded,
-            never = sources.track(), if self.config.options.master.is_some() => never,
+            never = sources.track(), if self.config.master.is_some() => never,
             () = self.end.cancelled() => None,
             () = too_late => None,
         }
@@ -137,7 +137,7 @@ impl Archiver<'_> {
     /// Ends the archiver of a group that keeps running, and returns when its queue has had time to drain.
     async fn deadline(&self) {
         self.stop.cancelled().await;
-        if self.config.options.master.is_some() {
+        if self.config.master.is_some() {
             sleep(LINGER).await;
             while !self.state.lock().follows_replica() {
                 sleep(PAUSE_MIN).await;
@@ -172,9 +172,9 @@ impl Archiver<'_> {
         let claimant = Claimant {
             store: &self.config.store,
             owner: &self.config.owner,
-            inherits: self.config.options.inherits,
-            kept_data: self.config.options.kept_data.as_deref(),
-            shard: self.config.options.shard_index,
+            inherits: self.config.inherits,
+            kept_data: self.config.kept_data.as_deref(),
+            shard: self.config.shard_index,
         };
         let destination = claimant.open().await?;
         let store = &destination.store;

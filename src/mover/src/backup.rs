@@ -9,7 +9,7 @@ mod verify;
 
 use jiff::Timestamp;
 use object_store::WriteMultipart;
-use pipeline_mover_api::backup::{Completed, Config, Options, Summary};
+use pipeline_mover_api::backup::{Completed, Config, Summary};
 use pipeline_mover_api::{self as api, Cause, Failure, catalogue::Backup};
 use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
@@ -31,13 +31,12 @@ const UPLOADING_BYTES_MAX: usize = 32 << 20;
 const RECENT_MAX: usize = 10;
 
 pub(crate) async fn run(config: &Config, stop: &CancellationToken) -> Result<Completed, Failure> {
-    let options = &config.options;
     let claimant = Claimant {
         store: &config.store,
         owner: &config.owner,
-        inherits: options.inherits,
-        kept_data: options.kept_data.as_deref(),
-        shard: options.shard_index,
+        inherits: config.inherits,
+        kept_data: config.kept_data.as_deref(),
+        shard: config.shard_index,
     };
     let destination = unless_stopped(stop, claimant.open_when_abandoned()).await?;
     let store = &destination.store;
@@ -62,7 +61,7 @@ pub(crate) async fn run(config: &Config, stop: &CancellationToken) -> Result<Com
     };
     info!(id, "the backup is complete");
     let prune = async {
-        let requests = requests(&destination.config, options).await?;
+        let requests = requests(&destination.config, config).await?;
         prune::run(store, &known, &backup, config.keep_days, &requests).await
     };
     let pruned = unless_stopped(stop, prune).await;
@@ -90,12 +89,12 @@ async fn last_sample(
     }
 }
 
-async fn requests<'a>(own: &api::Store, options: &'a Options) -> Result<Requests<'a>, Failure> {
+async fn requests<'a>(own: &api::Store, config: &'a Config) -> Result<Requests<'a>, Failure> {
     let mut requests = Requests {
-        release: &options.release,
+        release: &config.release,
         ..Requests::default()
     };
-    if let Some(index) = options.shard_index {
+    if let Some(index) = config.shard_index {
         let root = api::Store {
             url: api::shard::root(&own.url, index).to_owned(),
             ..own.clone()

@@ -27,7 +27,7 @@ pub(crate) fn without_forked(kept: &str, forked: &BTreeSet<String>) -> String {
 }
 
 /// Whether the store has, or may have, writes that the data lacks. `kept` is in the form of
-/// [`pipeline_mover_api::backup::Options::kept_data`]. A copied PVC counts as outdated, because its original may be in use.
+/// [`pipeline_mover_api::backup::Config::kept_data`]. A copied PVC counts as outdated, because its original may be in use.
 pub(crate) async fn is_outdated(store: &Store, kept: &str) -> Result<bool, Failure> {
     let created = reach(kept, PVC_CREATED);
     let Some(backup) = Manifests::read(store).await?.backups().pop() else {

@@ -11,11 +11,9 @@ use std::{fs, io};
 use anyhow::Context as _;
 use duke_http::{Page, StatusCode, Uri};
 use jiff::Timestamp;
-use pipeline_mover_api::Extended;
 use pipeline_mover_api::cluster::{self, FenceReport};
-use pipeline_mover_api::link::{
-    Cause, Config, HEALTH_PATH, LoginReport, Passwords, STATUS_PATH, Settings, Status,
-};
+use pipeline_mover_api::link::{Cause, Config, LoginReport, Passwords, Settings, Status};
+use pipeline_mover_api::{HEALTH_PATH, STATUS_PATH};
 use serde::Serialize;
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
@@ -23,7 +21,7 @@ use tracing::{info, warn};
 
 use self::shard::Monitor;
 use self::state::State;
-use crate::listener;
+use crate::{listener, status};
 
 mod checks;
 mod commands;
@@ -69,11 +67,7 @@ struct StatusPage {
 
 /// Runs the link with the configuration file at `path`. Returns only if it cannot start.
 pub(crate) async fn run(path: PathBuf) -> anyhow::Result<()> {
-    let Extended {
-        base: config,
-        extra,
-        ..
-    } = read(&path)?;
+    let config = read(&path)?;
     let bind = |address| listener::bind(address).with_context(|| format!("listening at {address}"));
     let (servers, http) = (bind(config.listen.address)?, bind(config.http)?);
     let (port, http_port) = (servers.local_addr()?.port(), http.local_addr()?.port());
@@ -83,7 +77,6 @@ pub(crate) async fn run(path: PathBuf) -> anyhow::Result<()> {
         probe_requested: Notify::new(),
         probe_finished: Notify::new(),
     });
-    link.state().shard = extra.shard;
     let (for_servers, for_http) = (Arc::clone(&link), Arc::clone(&link));
     let listen = || link.state().config().listen.clone();
     let relay = move |replica| relay::serve(Arc::clone(&for_servers), replica);
@@ -104,7 +97,7 @@ pub(crate) async fn fence(
     lifts: bool,
     partial: Option<String>,
 ) -> anyhow::Result<FenceReport> {
-    Ok(fence::run(read(path)?.base.source, lifts, partial).await)
+    Ok(fence::run(read(path)?.source, lifts, partial).await)
 }
 
 /// Checks the users of the source that the configuration file at `path` names against the passwords on standard input.
@@ -113,11 +106,11 @@ pub(crate) async fn logins(path: &Path) -> anyhow::Result<LoginReport> {
     let passwords: Option<Passwords> = serde_json::from_reader(io::stdin()).ok();
     let passwords = passwords
         .context("standard input must be a JSON object with a list of passwords for each user")?;
-    let source = read(path)?.base.source;
+    let source = read(path)?.source;
     Box::pin(logins::run(&source, &passwords)).await
 }
 
-fn read(path: &Path) -> anyhow::Result<Extended<Config, cluster::Options>> {
+fn read(path: &Path) -> anyhow::Result<Config> {
     let context = || format!("reading the configuration {}", path.display());
     serde_json::from_slice(&fs::read(path).with_context(context)?).with_context(context)
 }
@@ -131,11 +124,7 @@ impl Link {
         let mut was_valid = true;
         loop {
             sleep(RELOAD_INTERVAL).await;
-            let result = read(path).map(|config| {
-                let mut state = self.state();
-                state.shard = config.extra.shard;
-                state.configure(config.base);
-            });
+            let result = read(path).map(|config| self.state().configure(config));
             if was_valid && let Err(error) = &result {
                 warn!("keeping the previous configuration: {error:#}");
             }
@@ -147,9 +136,8 @@ impl Link {
         let mut monitor = Monitor::default();
         let (mut pause, mut reported) = (PROBE_INTERVAL_MIN, None);
         loop {
-            let source = self.state().config().source.clone();
+            let Config { source, shard, .. } = self.state().config().clone();
             let asked = Timestamp::now();
-            let shard = self.state().shard.clone();
             let outcome = Box::pin(monitor.probe(&source, shard.as_ref())).await;
             pause = match outcome.probe.as_ref().map_err(|problem| problem.cause) {
                 Ok(_) => PROBE_INTERVAL_MIN,
@@ -190,26 +178,17 @@ impl Link {
             HEALTH_PATH => Page::line(StatusCode::OK, "ok"),
             STATUS_PATH => {
                 let is_fresh = self.refresh().await;
-                let (mut status, cluster) = {
-                    let state = self.state();
-                    (state.status(Instant::now()), state.report.clone())
-                };
+                let state = self.state();
+                let mut status = state.status(Instant::now());
                 status.fence = status.fence.filter(|_| is_fresh);
-                let mut settings = Settings::default();
-                if let Some(master) = self.state().master() {
-                    settings.source_settings.clone_from(&master.settings);
-                }
-                Page {
-                    status: StatusCode::OK,
-                    format: "application/json",
-                    text: serde_json::json!(StatusPage {
-                        status,
-                        settings,
-                        cluster
-                    })
-                    .to_string()
-                    .into(),
-                }
+                let source_settings = state.master().map(|it| it.settings.clone());
+                status::json(&StatusPage {
+                    status,
+                    settings: Settings {
+                        source_settings: source_settings.unwrap_or_default(),
+                    },
+                    cluster: state.report.clone(),
+                })
             }
             _ => Page::missing(),
         }

@@ -63,7 +63,7 @@ impl Restore {
 pub(crate) async fn run(config: Config) -> anyhow::Result<()> {
     let listen = config.listen;
     let restore = Arc::new(Restore {
-        is_shard: config.options.shard.is_some(),
+        is_shard: config.shard.is_some(),
         config,
         history: format!(
             "{:032x}{:08x}",
@@ -122,7 +122,7 @@ pub(crate) async fn run(config: Config) -> anyhow::Result<()> {
 }
 
 async fn find(config: &Config, is_fenced: &mut bool) -> Result<Found, Failure> {
-    let Some(heir) = &config.options.heir else {
+    let Some(heir) = &config.heir else {
         return Box::pin(find_in(config)).await;
     };
     let claimant = Claimant {
@@ -130,7 +130,7 @@ async fn find(config: &Config, is_fenced: &mut bool) -> Result<Found, Failure> {
         owner: heir,
         inherits: true,
         kept_data: None,
-        shard: config.options.shard.as_ref().map(|it| it.index),
+        shard: config.shard.as_ref().map(|it| it.index),
     };
     let destination = claimant.open().await?;
     if !*is_fenced {
@@ -169,8 +169,8 @@ async fn find(config: &Config, is_fenced: &mut bool) -> Result<Found, Failure> {
 }
 
 async fn find_in(config: &Config) -> Result<Found, Failure> {
-    let heir = config.options.heir.as_ref();
-    let found = match (&config.options.shard, heir) {
+    let heir = config.heir.as_ref();
+    let found = match (&config.shard, heir) {
         (Some(shard), _) => return shard::find(config, shard, heir).await,
         (None, Some(_)) => Plan::for_heir(&Store::open(&config.store)?).await,
         (None, None) => Plan::find(&config.store, &config.target).await,

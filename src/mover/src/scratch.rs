@@ -148,13 +148,11 @@ impl Scratch {
                 tls_port,
                 status_port,
             },
-            options: restore::Options {
-                heir: None,
-                shard: is_shard.then(|| Shard {
-                    is_own_store: true,
-                    ..Shard::default()
-                }),
-            },
+            heir: None,
+            shard: is_shard.then(|| Shard {
+                is_own_store: true,
+                ..Shard::default()
+            }),
         };
         let mut command = Command::new(env::current_exe()?);
         command.arg("restore").kill_on_drop(true);

@@ -34,7 +34,7 @@ pub(crate) fn spawn<T: Serialize>(
     Ok(())
 }
 
-fn json(status: &impl Serialize) -> Page {
+pub(crate) fn json(status: &impl Serialize) -> Page {
     match serde_json::to_vec(status) {
         Ok(text) => Page {
             status: StatusCode::OK,

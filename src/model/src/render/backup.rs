@@ -143,12 +143,10 @@ fn template(resolved: &Resolved, backup: &Backup) -> PodTemplateSpec {
         master: Some(service(resolved, resolved.names.data())),
         keep_days: backup.keep_days.into(),
         report_file: Some("/dev/termination-log".into()),
-        options: contract::backup::Options {
-            inherits: inherits(resolved),
-            kept_data: kept_data(resolved),
-            shard_index: resolved.shard.as_ref().map(|it| it.index),
-            release: Vec::new(),
-        },
+        inherits: inherits(resolved),
+        kept_data: kept_data(resolved),
+        shard_index: resolved.shard.as_ref().map(|it| it.index),
+        release: Vec::new(),
     };
     // Nodes that mount emptyDirs with noexec need the same medium as for the agent.
     let mut volumes = data.overrides.spec.volumes.iter().flatten();
@@ -188,12 +186,10 @@ fn archiver(resolved: &Resolved, backup: &Backup, interval_seconds: u16, runs: b
         replicas: service(resolved, resolved.names.replicas_service()),
         interval_millis: u64::from(interval_seconds) * 1000,
         listen: Listen::default(),
-        options: contract::archive::Options {
-            master: Some(service(resolved, resolved.names.data())),
-            inherits: inherits(resolved),
-            kept_data: kept_data(resolved),
-            shard_index: None,
-        },
+        master: Some(service(resolved, resolved.names.data())),
+        inherits: inherits(resolved),
+        kept_data: kept_data(resolved),
+        shard_index: None,
     };
     let mover = Mover::new(resolved, Task::Archive, &backup.pods).with_store(&backup.store);
     let link = resolved.follow.backup.as_ref();
@@ -211,7 +207,7 @@ fn archiver(resolved: &Resolved, backup: &Backup, interval_seconds: u16, runs: b
         // The archiver must not be killed before the master.
         let grace_period = resolved.data.grace_period.max(DEFAULT_GRACE_SECONDS);
         mover.spec.termination_grace_period_seconds = Some(grace_period);
-        config.options.shard_index = resolved.shard.as_ref().map(|it| it.index);
+        config.shard_index = resolved.shard.as_ref().map(|it| it.index);
         mover.with_config(&config)
     })
 }

@@ -10,7 +10,7 @@ use k8s_openapi::{
     apimachinery::pkg::util::intstr::IntOrString,
 };
 use pipeline_mover_api::{
-    Extended, Listen, PROGRAM, STATUS_PORT, cluster,
+    Listen, PROGRAM, STATUS_PORT, cluster,
     connection::{self, Access, ClientTls, Identity},
     link::{Config, Discovery, Sentinels, Source, Target},
     restore,
@@ -63,15 +63,22 @@ pub fn objects(resolved: &Resolved, state: &LinkState) -> Vec<Object> {
     let runs = !resolved.lifecycle.hibernated;
     let deployment = match origin {
         Origin::Restore(store, target) => {
+            let own_store = resolved.follow.own_store;
             let config = restore::Config {
                 store: mover::store(store),
                 target: target.clone(),
                 group: mover::group(),
                 listen: Listen::default(),
-                options: restore_options(resolved),
+                heir: (own_store == Some(OwnStore::Restore)).then(|| mover::owner(resolved)),
+                shard: resolved.shard.as_ref().map(|spec| Shard {
+                    index: spec.index,
+                    slots: (!spec.backups.survey).then(|| spec.slots.to_string()),
+                    is_own_store: own_store.is_some(),
+                    as_of: spec.backups.latest.as_ref().map(|it| it.0),
+                }),
             };
             // An added `heir: null` would change the template hash, and restart a running restore.
-            let mover = if config.options == restore::Options::default() {
+            let mover = if config.heir.is_none() && config.shard.is_none() {
                 mover.with_config(&mover::without(&config, &["heir"]))
             } else {
                 mover.with_config(&config)
@@ -85,29 +92,6 @@ pub fn objects(resolved: &Resolved, state: &LinkState) -> Vec<Object> {
     };
     objects.push(deployment.into());
     objects
-}
-
-fn restore_options(resolved: &Resolved) -> restore::Options {
-    let own_store = resolved.follow.own_store;
-    restore::Options {
-        heir: (own_store == Some(OwnStore::Restore)).then(|| mover::owner(resolved)),
-        shard: resolved.shard.as_ref().map(|spec| Shard {
-            index: spec.index,
-            slots: (!spec.backups.survey).then(|| spec.slots.to_string()),
-            is_own_store: own_store.is_some(),
-            as_of: spec.backups.latest.as_ref().map(|it| it.0),
-        }),
-    }
-}
-
-fn cluster_options(resolved: &Resolved) -> cluster::Options {
-    let mut options = cluster::Options::default();
-    options.shard = resolved.shard.as_ref().map(|spec| {
-        let mut shard = cluster::Shard::default();
-        shard.slots = (!spec.surveys_source).then(|| spec.slots.to_string());
-        shard
-    });
-    options
 }
 
 /// The command that fences the source, or lifts that fence, when it runs in a link's container.
@@ -210,8 +194,10 @@ fn config_map(resolved: &Resolved, spec: &SourceSpec, state: &LinkState) -> Conf
         source: source(spec),
         target: state.target.clone(),
         history: state.history.clone(),
+        shard: resolved.shard.as_ref().map(|it| cluster::Shard {
+            slots: (!it.surveys_source).then(|| it.slots.to_string()),
+        }),
     };
-    let config = Extended::new(config, cluster_options(resolved));
     hash::stamp(ConfigMap {
         metadata: mover::metadata(resolved, Task::Link),
         data: Some([(CONFIG_KEY.to_owned(), json!(config).to_string())].into()),

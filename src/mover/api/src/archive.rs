@@ -29,21 +29,13 @@ pub struct Config {
     /// Where to serve the status.
     #[serde(default)]
     pub listen: Listen,
-    /// The optional settings.
-    #[serde(flatten)]
-    pub options: Options,
-}
-
-/// The optional part of the configuration.
-#[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
-#[serde(default, rename_all = "camelCase")]
-pub struct Options {
     /// The Service of the master. With it, the archiver follows the master while no replica continues the archive, and
     /// outlasts servers that stop at the same time as it does.
     pub master: Option<Service>,
     /// Take the store over from a former Pipeline of the same namespace and name that no longer writes there.
+    #[serde(default)]
     pub inherits: bool,
-    /// As in [`crate::backup::Options::kept_data`].
+    /// As in [`crate::backup::Config::kept_data`].
     #[serde(skip_serializing_if = "Option::is_none")]
     pub kept_data: Option<String>,
     /// The shard's number, if the store is a shard's folder.

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::catalogue::{Backup, Hold};
 use crate::{Failure, Group, Owner, Service, Store};
 
-/// In [`Options::kept_data`], `pvc-created:SECONDS` is the Unix time at which the oldest PVC with the data was created. It
+/// In [`Config::kept_data`], `pvc-created:SECONDS` is the Unix time at which the oldest PVC with the data was created. It
 /// limits the takeover to PVCs that are older than the newest backup, because a later one is a copy.
 pub const PVC_CREATED: &str = "pvc-created";
 
@@ -31,16 +31,8 @@ pub struct Config {
     pub keep_days: u32,
     /// Where to write the [`Report`]: the container's termination message path.
     pub report_file: Option<PathBuf>,
-    /// The optional settings.
-    #[serde(flatten)]
-    pub options: Options,
-}
-
-/// The optional part of the configuration.
-#[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
-#[serde(default, rename_all = "camelCase")]
-pub struct Options {
     /// Take the store over from a former Pipeline of the same namespace and name that no longer writes there.
+    #[serde(default)]
     pub inherits: bool,
     /// The data that the Pipeline found on its volumes in place of a restore: its replication IDs, separated by spaces.
     /// `ID:OFFSET` means that the data may end at that offset. If the store has later writes, the mover uses a
@@ -51,7 +43,7 @@ pub struct Options {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub shard_index: Option<u16>,
     /// The IDs of [held](Hold) backups that may expire from now on.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub release: Vec<String>,
 }
 

@@ -2,20 +2,9 @@
 
 use serde::{Deserialize, Serialize};
 
-/// Further fields of the link's [configuration](crate::link::Config).
-#[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
-#[serde(default)]
-#[non_exhaustive]
-pub struct Options {
-    /// Set if the standby's servers run in Cluster mode. The source's address may then be any server of a cluster.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub shard: Option<Shard>,
-}
-
 /// The part of the source that a shard follows.
 #[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct Shard {
     /// The hash slots of one master of the source, such as `0-5460,6000`. An unsharded source has all of them.
     /// Without this field, the link reports the [slot map](Report::slot_map).
@@ -25,9 +14,8 @@ pub struct Shard {
 /// Further fields of the link's [status](crate::link::Status).
 #[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(default, rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct Report {
-    /// The [`Options::shard`] that the status describes.
+    /// The [shard](crate::link::Config::shard) that the status describes.
     pub shard: Option<Shard>,
     /// The slots of each master of the source, ordered by their first slot.
     pub slot_map: Vec<String>,
@@ -40,7 +28,6 @@ pub struct Report {
 /// What `pipeline-mover fence` prints.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub enum FenceReport {
     /// It succeeded, and had to change this many servers.
     Changed(usize),

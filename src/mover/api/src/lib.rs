@@ -8,7 +8,6 @@ pub mod backup;
 pub mod catalogue;
 pub mod cluster;
 pub mod connection;
-mod extended;
 mod failure;
 pub mod fork;
 mod format;
@@ -24,7 +23,6 @@ mod store;
 pub mod usage;
 
 pub use self::{
-    extended::Extended,
     failure::{Cause, Failure},
     format::RdbFormat,
     group::{Group, Listen, Service},

@@ -6,18 +6,14 @@ use std::net::SocketAddr;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
+use crate::cluster::Shard;
 use crate::connection::{Access, Listen};
 
-/// The HTTP path of the [`Status`].
-pub const STATUS_PATH: &str = "/status";
-/// The HTTP path for probes. It succeeds whatever the state of the source.
-pub const HEALTH_PATH: &str = "/healthz";
 /// The lowest `min-replicas-to-write` that counts as a fence.
 pub const FENCE_REPLICAS: u64 = 999;
 /// The function library that the link adds to the data when it translates from Redis to Valkey.
 pub const TRANSLATION_LIBRARY: &str = "pipeline_translation";
 /// How the message of a [`Finding`] about commands that Valkey lacks begins. It does not prevent a promotion.
-#[doc(hidden)]
 pub const MISSING_COMMANDS: &str = "clients of the source have used commands that Valkey lacks";
 
 /// The directives that applications depend on, and that replication does not copy.
@@ -39,6 +35,9 @@ pub struct Config {
     /// The replication ID of the standby's data: the last [`Status::history`]. The link refuses a source that does not
     /// continue it. To accept the loss of the standby's data, set it to [`Master::history`].
     pub history: Option<String>,
+    /// Set if the standby's servers run in Cluster mode. The source's address may then be any server of a cluster.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub shard: Option<Shard>,
 }
 
 /// The group or server that a standby follows.
@@ -89,7 +88,7 @@ pub struct Target {
     pub modules: Vec<String>,
 }
 
-/// What the link knows about the source and the streams that it relays.
+/// The answer at [`crate::STATUS_PATH`]: what the link knows about the source and the streams that it relays.
 #[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct Status {
@@ -117,7 +116,6 @@ pub struct Status {
 /// Further fields of the page that has the [`Status`].
 #[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(default, rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct Settings {
     /// The master's values of the [`COMPARED_SETTINGS`], as far as it reports them.
     pub source_settings: BTreeMap<String, String>,

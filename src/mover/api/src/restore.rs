@@ -1,6 +1,6 @@
 //! `pipeline-mover restore` acts as a master that serves stored data, until it is stopped.
 //!
-//! It writes to the store only for [`Options::heir`].
+//! It writes to the store only for [`Config::heir`].
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -21,15 +21,6 @@ pub struct Config {
     /// Where to accept its servers and serve the status.
     #[serde(default)]
     pub listen: Listen,
-    /// The optional settings.
-    #[serde(flatten)]
-    pub options: Options,
-}
-
-/// The optional part of the configuration.
-#[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
-#[serde(default, rename_all = "camelCase")]
-pub struct Options {
     /// The Pipeline that continues to back up to this store. The mover takes the store over for it, and restores the
     /// newest recoverable state in place of the target.
     pub heir: Option<Owner>,

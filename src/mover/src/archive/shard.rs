@@ -50,7 +50,7 @@ impl<'a> SlotCheck<'a> {
     /// The master's view, or else a replica's.
     async fn view(&mut self) -> Option<View> {
         let Archiver { config, .. } = self.archiver;
-        for service in config.options.master.iter().chain([&config.replicas]) {
+        for service in config.master.iter().chain([&config.replicas]) {
             if let Ok(Some(view)) = timeout(ANSWER_MAX, Box::pin(self.ask(service))).await {
                 return Some(view);
             }

@@ -151,7 +151,7 @@ impl<'a> Sources<'a> {
         let Archiver { config, .. } = self.archiver;
         let mut questions = FuturesUnordered::new();
         questions.push(self.ask(Route::Replicas, config.replicas.clone()));
-        if let Some(master) = &config.options.master {
+        if let Some(master) = &config.master {
             questions.push(self.ask(Route::Master, master.clone()));
             questions.extend(self.control.take().map(ask_again));
         }
@@ -203,7 +203,7 @@ impl<'a> Sources<'a> {
 
     /// Remembers the addresses of a server's master and replicas.
     fn learn(&mut self, info: &Info) {
-        if self.archiver.config.options.master.is_none() {
+        if self.archiver.config.master.is_none() {
             return;
         }
         let replicas = info

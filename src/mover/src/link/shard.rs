@@ -45,8 +45,10 @@ pub(super) struct Monitor {
 
 impl Monitor {
     pub(super) async fn probe(&mut self, source: &Source, shard: Option<&Shard>) -> Outcome {
-        let mut report = Report::default();
-        report.shard = shard.cloned();
+        let mut report = Report {
+            shard: shard.cloned(),
+            ..Report::default()
+        };
         let result = match shard {
             Some(shard) => Box::pin(self.shard(source, shard, &mut report)).await,
             None => self.unsharded(source).await,

@@ -5,7 +5,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::time::{Duration, Instant};
 
 use jiff::Timestamp;
-use pipeline_mover_api::cluster::{Report, Shard};
+use pipeline_mover_api::cluster::Report;
 use pipeline_mover_api::link::{
     Cause, Check, Config, Discovery, Finding, Lag, Master, Position, Problem, Status,
 };
@@ -40,7 +40,6 @@ pub(super) struct State {
     streams: BTreeMap<SocketAddr, Stream>,
     failures: BTreeMap<IpAddr, Failure>,
     without_replica_since: Option<Instant>,
-    pub(super) shard: Option<Shard>,
     pub(super) report: Report,
     /// Ends the streams that are open.
     pub(super) halt: CancellationToken,
@@ -79,7 +78,6 @@ impl State {
             streams: BTreeMap::new(),
             failures: BTreeMap::new(),
             without_replica_since: None,
-            shard: None,
             report: Report::default(),
             halt: CancellationToken::new(),
             paused_until: None,
@@ -125,7 +123,7 @@ impl State {
         let ends = self.streams.get(&server).zip(self.fence.as_ref());
         let is_at_fence =
             ends.is_some_and(|(it, fence)| !it.is_syncing && it.offset >= fence.offset);
-        if is_at_fence && self.shard.is_some() {
+        if is_at_fence && self.config.shard.is_some() {
             self.paused_until = Some(now + PROMOTION_PAUSE);
             std::mem::take(&mut self.halt).cancel();
         }

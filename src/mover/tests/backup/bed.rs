@@ -55,7 +55,10 @@ impl Bed {
             master: Some(service::at(master.port)),
             keep_days: 7,
             report_file: Some(mover::REPORT.into()),
-            options: backup::Options::default(),
+            inherits: false,
+            kept_data: None,
+            shard_index: None,
+            release: Vec::new(),
         };
         Self {
             master,
@@ -119,25 +122,11 @@ impl Bed {
     }
 
     pub(crate) fn start_archiver(&self, interval_millis: u64) -> Archiver {
-        let backup::Config {
-            store,
-            owner,
-            group,
-            replicas,
-            ..
-        } = self.config.clone();
-        Archiver::start(
-            "archive",
-            &archive::Config {
-                store,
-                owner,
-                group,
-                replicas,
-                interval_millis,
-                listen: LOOPBACK,
-                options: archive::Options::default(),
-            },
-        )
+        let config = archive::Config {
+            master: None,
+            ..mover::archive_config(self.config.clone(), interval_millis)
+        };
+        Archiver::start("archive", &config)
     }
 
     /// Starts an archiver and takes the backup that it requests.
@@ -172,7 +161,8 @@ impl Bed {
                 target,
                 group,
                 listen: LOOPBACK,
-                options: restore::Options::default(),
+                heir: None,
+                shard: None,
             },
         )
     }

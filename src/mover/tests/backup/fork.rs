@@ -7,7 +7,7 @@ use std::fs;
 use pipeline_mover_api::backup::Completed;
 use pipeline_mover_api::{archive, fork};
 
-use crate::bed::mover::{Archiver, Job, LOOPBACK};
+use crate::bed::mover::{Archiver, Job, archive_config};
 use crate::bed::{Bed, process::until};
 use crate::lifecycle::recover;
 
@@ -28,24 +28,17 @@ fn restored(first: &Bed, uid: &str) -> (Bed, Option<String>) {
 
 fn back_up(bed: &Bed, kept_data: Option<&str>) -> Completed {
     let mut config = bed.config.clone();
-    (config.options.inherits, config.options.kept_data) = (true, kept_data.map(str::to_owned));
+    (config.inherits, config.kept_data) = (true, kept_data.map(str::to_owned));
     bed.replica.catch_up(&bed.master);
     Job::start(&config, "").finish().unwrap()
 }
 
 fn start_archiver(bed: &Bed, kept_data: &str) -> Archiver {
     let config = archive::Config {
-        store: bed.config.store.clone(),
-        owner: bed.config.owner.clone(),
-        group: bed.config.group.clone(),
-        replicas: bed.config.replicas.clone(),
-        interval_millis: 100,
-        listen: LOOPBACK,
-        options: archive::Options {
-            inherits: true,
-            kept_data: Some(kept_data.to_owned()),
-            ..archive::Options::default()
-        },
+        master: None,
+        inherits: true,
+        kept_data: Some(kept_data.to_owned()),
+        ..archive_config(bed.config.clone(), 100)
     };
     Archiver::start("archive", &config)
 }

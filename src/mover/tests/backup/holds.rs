@@ -17,7 +17,7 @@ fn without_retention() -> Bed {
 /// Takes a backup, and returns the holds that it reports.
 fn back_up(bed: &Bed, release: &[&str]) -> Vec<Hold> {
     let mut config = bed.config.clone();
-    config.options.release = release.iter().map(|it| (*it).to_owned()).collect();
+    config.release = release.iter().map(|it| (*it).to_owned()).collect();
     bed.replica.catch_up(&bed.master);
     let completed = Job::start(&config, "").finish();
     completed.unwrap().held.unwrap()

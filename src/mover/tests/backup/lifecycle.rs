@@ -3,7 +3,7 @@
 use pipeline_mover_api::restore::{self, Coverage, Target};
 use pipeline_mover_api::{Cause, archive, backup};
 
-use crate::bed::mover::{Archiver, LOOPBACK, Running};
+use crate::bed::mover::{Archiver, LOOPBACK, Running, archive_config};
 use crate::bed::process::until;
 use crate::bed::service::{self, Service};
 use crate::bed::{Bed, assert_failure, server::Server};
@@ -12,26 +12,9 @@ type Heir = Running<restore::Status>;
 
 /// An archiver as the operator configures it.
 fn start_archiver(bed: &Bed, interval_millis: u64) -> Archiver {
-    let backup::Config {
-        store,
-        owner,
-        group,
-        replicas,
-        master,
-        ..
-    } = bed.config.clone();
     let config = archive::Config {
-        store,
-        owner,
-        group,
-        replicas,
-        interval_millis,
-        listen: LOOPBACK,
-        options: archive::Options {
-            master,
-            inherits: true,
-            ..archive::Options::default()
-        },
+        inherits: true,
+        ..archive_config(bed.config.clone(), interval_millis)
     };
     Archiver::start("archive", &config)
 }
@@ -48,10 +31,8 @@ fn start_heir(bed: &Bed) -> Heir {
         target: Target::LatestTime,
         group,
         listen: LOOPBACK,
-        options: restore::Options {
-            heir: Some(owner),
-            shard: None,
-        },
+        heir: Some(owner),
+        shard: None,
     };
     Heir::start("restore", &config)
 }

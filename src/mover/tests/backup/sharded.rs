@@ -5,11 +5,11 @@ mod released;
 mod undo;
 
 use jiff::Timestamp;
-use pipeline_mover_api::restore::{Options, Target};
+use pipeline_mover_api::restore::Target;
 use pipeline_mover_api::{Cause, catalogue::Report};
 
 use self::cluster::{
-    Cluster, MAP, NEW_MAP, Restorer, digest, fill, options, owner, slot_map, start_restore,
+    Cluster, MAP, NEW_MAP, Restorer, digest, fill, owner, slot_map, start_restore,
 };
 use crate::bed::mover::{self, Archiver};
 use crate::bed::process::until;
@@ -85,19 +85,15 @@ fn all_shards_return_to_one_time_or_to_before_their_flushes() {
         (cluster.store.clone(), "backups of a ShardedPipeline"),
         (cluster.folder(1), "only one shard"),
     ] {
-        let unsharded = start_restore(
-            &store,
-            &cluster.group,
-            &Target::LatestTime,
-            &Options::default(),
-        );
+        let unsharded = start_restore(&store, &cluster.group, &Target::LatestTime, None, None);
         assert_refused(&unsharded, Cause::InvalidConfiguration, text);
     }
     let as_whole = start_restore(
         &cluster.folder(0),
         &cluster.group,
         &Target::LatestBackup,
-        &options(0, None),
+        Some((0, None)),
+        None,
     );
     assert_refused(&as_whole, Cause::InvalidConfiguration, "the prefix above");
 }
@@ -200,13 +196,12 @@ fn the_loss_of_one_shard_holds_a_backup_of_each_but_a_migration_holds_none() {
 fn a_recreated_cluster_learns_its_map_and_restores_itself() {
     let cluster = Cluster::new();
     let heir = |index, slots| {
-        let mut options = options(index, slots);
-        options.heir = Some(owner(index, "1"));
         start_restore(
             &cluster.folder(index),
             &cluster.group,
             &Target::LatestBackup,
-            &options,
+            Some((index, slots)),
+            Some(owner(index, "1")),
         )
     };
     assert_refused(&heir(0, None), Cause::BackupNotFound, "no backups");
@@ -235,7 +230,8 @@ fn unsharded_data_goes_into_one_shard_unless_it_has_other_databases() {
             &bed.config.store,
             &bed.config.group,
             target,
-            &options(0, slots),
+            Some((0, slots)),
+            None,
         )
     };
     let archiver = bed.archive();

@@ -7,12 +7,10 @@ use std::process::Command;
 use duke_testkit::address::{free_port, local};
 pub(crate) use duke_testkit::poll::until;
 use duke_testkit::{Folder, poll::until_some, program, wire::http_get};
-use pipeline_mover_api::Extended;
-use pipeline_mover_api::cluster::{FenceReport, Options, Report, Shard};
+use pipeline_mover_api::STATUS_PATH;
+use pipeline_mover_api::cluster::{FenceReport, Report, Shard};
 use pipeline_mover_api::connection::{Access, Listen};
-use pipeline_mover_api::link::{
-    Cause, Config, Discovery, STATUS_PATH, Sentinels, Source, Status, Target,
-};
+use pipeline_mover_api::link::{Cause, Config, Discovery, Sentinels, Source, Status, Target};
 use redis::{FromRedisValue, InfoDict, RedisResult};
 
 const DEFAULTS: &str =
@@ -221,7 +219,6 @@ impl Group {
 pub(crate) struct Link {
     pub(crate) process: Process,
     config: Config,
-    options: Options,
 }
 
 impl Link {
@@ -246,37 +243,33 @@ impl Link {
                 ..Target::default()
             }),
             history: None,
+            shard: None,
         };
         folder.write("config", serde_json::to_string(&config).unwrap());
         let mut command = Command::new(env!("CARGO_BIN_EXE_pipeline-mover"));
         command.args(["link", "--config", "config"]);
         let process = Process::start(&command, folder, config.http);
-        Self {
-            process,
-            config,
-            options: Options::default(),
-        }
+        Self { process, config }
     }
 
     pub(crate) fn configure(&mut self, change: impl FnOnce(&mut Config)) {
         change(&mut self.config);
-        let whole = Extended::new(&self.config, &self.options);
         self.process
-            .file("config", &serde_json::to_string(&whole).unwrap());
+            .file("config", &serde_json::to_string(&self.config).unwrap());
     }
 
     /// Makes it the link of a shard. Without `slots`, it reports the source's slot map.
     pub(crate) fn assign(&mut self, slots: Option<&str>) {
-        let mut shard = Shard::default();
-        shard.slots = slots.map(str::to_owned);
-        self.options.shard = Some(shard);
+        self.config.shard = Some(Shard {
+            slots: slots.map(str::to_owned),
+        });
         let mut server = Command::new(program::find("redis-server"));
         let version = server.arg("--version").output().unwrap().stdout;
         self.configure(|config| {
             config.target.as_mut().unwrap().valkey = version.starts_with(b"Valkey");
         });
         until("the link has loaded its slots", || {
-            self.report().shard == self.options.shard
+            self.report().shard == self.config.shard
         });
     }
 

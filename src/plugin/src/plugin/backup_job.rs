@@ -177,8 +177,7 @@ pub(super) async fn cron_job(cluster: &Cluster, pipeline: &Pipeline) -> anyhow::
 
 #[cfg(test)]
 mod tests {
-    use pipeline_mover_api::backup::Options;
-    use serde_json::json;
+    use serde_json::{Value, json};
 
     use super::*;
 
@@ -193,10 +192,10 @@ mod tests {
         let job = json!(job);
         let text = job["spec"]["template"]["spec"]["containers"][1]["env"][0]["value"].as_str();
         let text = text.unwrap();
-        let options: Options = serde_json::from_str(text).unwrap();
-        assert_eq!(options.release, ["good"]);
-        assert_eq!(options.shard_index, Some(1));
+        let config: Value = serde_json::from_str(text).unwrap();
+        assert_eq!(config["release"], json!(["good"]));
+        assert_eq!(config["shardIndex"], 1);
         assert!(text.contains(r"s3://b/\u0024(A)"), "{text}");
-        assert!(add_release(&mut Job::default(), &options.release).is_err());
+        assert!(add_release(&mut Job::default(), &["good".to_owned()]).is_err());
     }
 }

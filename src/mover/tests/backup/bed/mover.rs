@@ -8,7 +8,7 @@ use std::process::Command;
 use duke_testkit::{address::local, wire::http_get};
 use pipeline_mover_api::backup::{Completed, Report};
 use pipeline_mover_api::{
-    CONFIG_ENV, Failure, Listen, STATUS_PATH, Store, archive, catalogue, restore,
+    CONFIG_ENV, Failure, Listen, STATUS_PATH, Store, archive, backup, catalogue, restore,
 };
 use serde::{Serialize, de::DeserializeOwned};
 
@@ -147,5 +147,21 @@ impl Restorer {
             status.end.is_some_and(|end| server.has(&end))
         });
         assert_eq!(server.info("unexpected_error_replies"), "0");
+    }
+}
+
+/// The configuration of an archiver for the group and the store of `config`.
+pub(crate) fn archive_config(config: backup::Config, interval_millis: u64) -> archive::Config {
+    archive::Config {
+        store: config.store,
+        owner: config.owner,
+        group: config.group,
+        replicas: config.replicas,
+        interval_millis,
+        listen: LOOPBACK,
+        master: config.master,
+        inherits: false,
+        kept_data: None,
+        shard_index: None,
     }
 }

@@ -4,10 +4,10 @@ use std::fs;
 
 use pipeline_mover_api::restore::{self, Target};
 use pipeline_mover_api::shard::{self, Shard};
-use pipeline_mover_api::{Failure, Group, Owner, Store, archive, backup};
+use pipeline_mover_api::{Failure, Group, Owner, Store, backup};
 use tempfile::TempDir;
 
-use crate::bed::mover::{Archiver, Job, LOOPBACK, REPORT, Running};
+use crate::bed::mover::{Archiver, Job, LOOPBACK, REPORT, Running, archive_config};
 use crate::bed::process::{free_port, until};
 use crate::bed::{server::Server, service};
 
@@ -151,7 +151,10 @@ impl Cluster {
             master: Some(service::at(self.masters[usize::from(index)].port)),
             keep_days: 7,
             report_file: Some(REPORT.into()),
-            options: backup::Options::default(),
+            inherits: false,
+            kept_data: None,
+            shard_index: None,
+            release: Vec::new(),
         }
     }
 
@@ -162,35 +165,15 @@ impl Cluster {
     /// Takes a backup after which all others have expired, and returns the IDs of the held ones.
     pub(super) fn expire_backups(&self, index: u16, release: &[String]) -> Vec<String> {
         let mut config = self.config(index);
-        (config.keep_days, config.options.shard_index) = (0, Some(index));
-        config.options.release = release.to_vec();
+        (config.keep_days, config.shard_index) = (0, Some(index));
+        config.release = release.to_vec();
         let completed = Job::start(&config, "").finish();
         let held = completed.unwrap().held.unwrap();
         held.into_iter().map(|it| it.id).collect()
     }
 
     pub(super) fn start_archiver(&self, index: u16) -> Archiver {
-        let backup::Config {
-            store,
-            owner,
-            group,
-            replicas,
-            master,
-            ..
-        } = self.config(index);
-        let config = archive::Config {
-            store,
-            owner,
-            group,
-            replicas,
-            interval_millis: 50,
-            listen: LOOPBACK,
-            options: archive::Options {
-                master,
-                ..archive::Options::default()
-            },
-        };
-        Archiver::start("archive", &config)
+        Archiver::start("archive", &archive_config(self.config(index), 50))
     }
 
     /// Takes the backup that the archiver requests, and waits until the archive continues it.
@@ -246,7 +229,7 @@ impl Cluster {
         index: u16,
         slots: Option<&str>,
     ) -> Restorer {
-        start_restore(&self.store, &self.group, target, &options(index, slots))
+        start_restore(&self.store, &self.group, target, Some((index, slots)), None)
     }
 
     /// Restores both shards as the operator does, and returns their digests.
@@ -274,25 +257,24 @@ pub(super) fn digest(server: &Server) -> String {
     server.query("DEBUG DIGEST").unwrap()
 }
 
-pub(super) fn options(index: u16, slots: Option<&str>) -> restore::Options {
-    let (mut options, mut shard) = (restore::Options::default(), Shard::default());
-    (shard.index, shard.slots) = (index, slots.map(str::to_owned));
-    options.shard = Some(shard);
-    options
-}
-
 pub(super) fn start_restore(
     store: &Store,
     group: &Group,
     target: &Target,
-    options: &restore::Options,
+    shard: Option<(u16, Option<&str>)>,
+    heir: Option<Owner>,
 ) -> Restorer {
     let config = restore::Config {
         store: store.clone(),
         target: target.clone(),
         group: group.clone(),
         listen: LOOPBACK,
-        options: options.clone(),
+        heir,
+        shard: shard.map(|(index, slots)| Shard {
+            index,
+            slots: slots.map(str::to_owned),
+            ..Shard::default()
+        }),
     };
     Restorer::start("restore", &config)
 }

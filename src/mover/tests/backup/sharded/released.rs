@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use super::assert_refused;
-use super::cluster::{MAP, NEW_MAP, Restorer, fill, options, owner, slot_map, start_restore};
+use super::cluster::{MAP, NEW_MAP, Restorer, fill, owner, slot_map, start_restore};
 use crate::bed::{mover, service};
 use crate::released::assert_contains;
 
@@ -61,7 +61,7 @@ impl Released {
     }
 
     fn restore(&self, target: &Target, index: u16, slots: Option<&str>) -> Restorer {
-        start_restore(&self.store, &self.group, target, &options(index, slots))
+        start_restore(&self.store, &self.group, target, Some((index, slots)), None)
     }
 
     fn inherit(&self, index: u16, uid: &str) -> Restorer {
@@ -69,9 +69,14 @@ impl Released {
             url: format!("{}/{}", self.store.url, shard::folder(index)),
             ..Store::default()
         };
-        let mut options = options(index, Some(NEW_MAP[usize::from(index)]));
-        options.heir = Some(owner(index, uid));
-        start_restore(&own, &self.group, &Target::LatestTime, &options)
+        let shard = (index, Some(NEW_MAP[usize::from(index)]));
+        start_restore(
+            &own,
+            &self.group,
+            &Target::LatestTime,
+            Some(shard),
+            Some(owner(index, uid)),
+        )
     }
 }
 
@@ -152,10 +157,10 @@ fn a_former_owner_of_a_released_folder_continues_in_a_fork() {
         master: Some(service::at(server.port)),
         keep_days: 0,
         report_file: Some(mover::REPORT.into()),
-        options: backup::Options {
-            shard_index: Some(1),
-            ..backup::Options::default()
-        },
+        inherits: false,
+        kept_data: None,
+        shard_index: Some(1),
+        release: Vec::new(),
     };
     let completed = mover::Job::start(&config, "").finish();
     assert_eq!(

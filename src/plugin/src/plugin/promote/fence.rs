@@ -18,9 +18,6 @@ use crate::{
     render::follow::fence_command,
 };
 
-/// For a report of a later mover.
-pub(super) const UNKNOWN_REPORT: &str = "this plugin does not know the mover's report";
-
 const EXEC_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// Sets the fence on all servers or on none, or lifts it.

@@ -121,7 +121,6 @@ fn outcome(report: anyhow::Result<FenceReport>) -> (String, bool) {
             );
         }
         Ok(FenceReport::Forbidden(why)) => why,
-        Ok(_) => fence::UNKNOWN_REPORT.to_owned(),
         Err(error) => describe(error),
     };
     let text = format!(

@@ -265,7 +265,6 @@ async fn set_fence(cluster: &Cluster, parent: &ShardedPipeline) -> anyhow::Resul
             let why = format!("cannot fence every server of the source: {why}");
             return abandon(cluster, parent, &why).await.map(|()| None);
         }
-        Ok(_) => fence::UNKNOWN_REPORT.to_owned(),
         Err(error) => describe(error),
     };
     say(&format!(
@@ -306,7 +305,6 @@ async fn lift(cluster: &Cluster, name: &str) -> anyhow::Result<&'static str> {
         }
         Ok(FenceReport::Changed(_)) => return Ok("Lifted the fence."),
         Ok(FenceReport::Forbidden(why) | FenceReport::Failed(why)) => why,
-        Ok(_) => fence::UNKNOWN_REPORT.to_owned(),
         Err(error) => describe(error),
     };
     Err(anyhow!(
