@@ -7,8 +7,9 @@ use tokio::time::{Instant, sleep};
 use tracing::warn;
 
 use crate::manifest::Manifests;
+use crate::owner::{self, ClaimError};
+use crate::shards;
 use crate::store::Store;
-use crate::{owner, shards};
 
 const TAKEOVER_POLL: Duration = Duration::from_secs(5);
 
@@ -36,7 +37,7 @@ pub(crate) struct Destination<'a> {
 }
 
 impl<'a> Claimant<'a> {
-    pub(crate) async fn open(self) -> Result<Destination<'a>, Failure> {
+    pub(crate) async fn open(self) -> Result<Destination<'a>, ClaimError> {
         let prefix = Store::open(self.store)?;
         if let Some(kept_data) = self.kept_data.filter(|_| self.inherits) {
             Box::pin(owner::check_kept_data(&prefix, self.owner, kept_data)).await?;
@@ -70,10 +71,10 @@ impl<'a> Claimant<'a> {
         loop {
             let may_wait = self.kept_data.is_some() && Instant::now() < deadline;
             match Box::pin(self.open()).await {
-                Err(failure) if may_wait && owner::is_deferred(&failure) => {
+                Err(ClaimError::Deferred(failure)) if may_wait => {
                     warn!("{}", failure.message);
                 }
-                result => return result,
+                result => return Ok(result?),
             }
             sleep(TAKEOVER_POLL).await;
         }

@@ -15,9 +15,28 @@ use crate::store::{Store, damaged};
 pub(crate) const KEY: &str = "owner.json";
 /// A running archiver stores a segment about once a minute, even for an idle group.
 pub(crate) const ABANDONED_AFTER: SignedDuration = SignedDuration::from_secs(90);
-const STILL_WRITES: &str =
-    ", which still writes there. This Pipeline takes over 90 seconds after those writes end";
 const PREDECESSORS_MAX: usize = 100;
+
+/// Why a Pipeline did not get the prefix.
+#[derive(Debug, Eq, PartialEq)]
+pub(crate) enum ClaimError {
+    /// The former owner has written recently, so a later attempt may succeed.
+    Deferred(Failure),
+    Failed(Failure),
+}
+
+impl From<Failure> for ClaimError {
+    fn from(failure: Failure) -> Self {
+        Self::Failed(failure)
+    }
+}
+
+impl From<ClaimError> for Failure {
+    fn from(error: ClaimError) -> Self {
+        let (ClaimError::Deferred(failure) | ClaimError::Failed(failure)) = error;
+        failure
+    }
+}
 
 #[derive(Deserialize, Serialize)]
 struct Record {
@@ -108,7 +127,7 @@ pub(crate) async fn check_kept_data(
     store: &Store,
     heir: &Owner,
     kept: &str,
-) -> Result<(), Failure> {
+) -> Result<(), ClaimError> {
     let record = store.read_json::<Record>(KEY).await?;
     let Some(record) = record.filter(|record| record.needs_check(heir)) else {
         return Ok(());
@@ -130,7 +149,7 @@ pub(crate) async fn check_kept_data(
     } else {
         record.checked = true;
     }
-    store.replace_json(KEY, &record).await
+    Ok(store.replace_json(KEY, &record).await?)
 }
 
 pub(crate) async fn read(store: &Store) -> Result<Option<Owner>, Failure> {
@@ -172,7 +191,7 @@ async fn record_or_check(store: &Store, owner: &Owner) -> Result<(), Failure> {
 }
 
 /// Like [`claim`], but replaces a former Pipeline of the same namespace and name that no longer writes to the prefix.
-pub(crate) async fn inherit(store: &Store, heir: &Owner) -> Result<(), Failure> {
+pub(crate) async fn inherit(store: &Store, heir: &Owner) -> Result<(), ClaimError> {
     let record = store.read_json::<Record>(KEY).await?;
     let record = record.filter(|record| record.admits(heir) && record.owner.uid != heir.uid);
     let Some(Record {
@@ -183,11 +202,12 @@ pub(crate) async fn inherit(store: &Store, heir: &Owner) -> Result<(), Failure> 
         ..
     }) = record
     else {
-        return record_or_check(store, heir).await;
+        return Ok(record_or_check(store, heir).await?);
     };
     let last_write = last_write(store).await?;
     if last_write.is_some_and(|time| Timestamp::now().duration_since(time) < ABANDONED_AFTER) {
-        return Err(owned_by(&owner, STILL_WRITES));
+        let detail = ", which still writes there. This Pipeline takes over 90 seconds after those writes end";
+        return Err(ClaimError::Deferred(owned_by(&owner, detail)));
     }
     info!(from = owner.uid, "taking the store over");
     predecessors.insert(0, owner.uid);
@@ -200,12 +220,7 @@ pub(crate) async fn inherit(store: &Store, heir: &Owner) -> Result<(), Failure> 
         forked,
         checked: false,
     };
-    store.replace_json(KEY, &record).await
-}
-
-/// Whether [`inherit`] failed only because the former owner has written recently.
-pub(crate) fn is_deferred(failure: &Failure) -> bool {
-    failure.message.contains(STILL_WRITES)
+    Ok(store.replace_json(KEY, &record).await?)
 }
 
 /// When the owner last stored something, unless its archiver has recorded the end of the group.
@@ -329,8 +344,8 @@ mod tests {
         tail.run.to.time = Timestamp::now();
         tail.marks = vec![tail.run.to];
         append(&store, &tail).await;
-        let failure = inherit(&store, &owner("shop", "2")).await.unwrap_err();
-        assert!(is_deferred(&failure), "{failure}");
+        let error = inherit(&store, &owner("shop", "2")).await.unwrap_err();
+        assert!(matches!(error, ClaimError::Deferred(_)), "{error:?}");
         append(&store, &tail.sealed(Seal::Unconfirmed)).await;
         assert_eq!(inherit(&store, &owner("shop", "2")).await, Ok(()));
     }
