@@ -11,25 +11,18 @@ use k8s_openapi::{
 };
 use kube::ResourceExt as _;
 
-pub use self::{defaults::Defaults, duke::DUKE_CONFIG};
+pub use self::{data::SERVER_CONFIG, defaults::Defaults, duke::DUKE_CONFIG};
 pub use crate::api::resolved::{
     Auth, Claim, Container, Data, Duke, Exporter, Placement, Resolved, Storage,
 };
 use crate::api::{
-    self, AuthSpec, DataSpec, Discovery, PasswordSecret, Pipeline, PipelineSpec, TlsSpec,
-    defaults::REQUESTS,
-    image, label,
+    self, AuthSpec, Discovery, PasswordSecret, Pipeline, PipelineSpec, TlsSpec, label,
     names::{NAME_MAX, Names, RESERVED_ENDINGS},
-    rights,
-    rule::{self, DATA_REPLICAS_MAX, GRACE_PERIOD_MAX},
+    rights, rule,
 };
 
-/// How long a data pod may take to stop unless the spec says otherwise, in seconds.
-const GRACE_PERIOD: i64 = 30;
-/// The same in a group of one pod, which borrows a replica in that time.
+/// How long the data pod of a group of one pod may take to stop, in seconds. It borrows a replica in that time.
 const ONE_POD_GRACE_PERIOD: i64 = 300;
-/// Where a data server finds its configuration.
-pub const SERVER_CONFIG: &str = "/etc/pipeline/redis.conf";
 
 /// One thing that keeps a spec from being followed.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -102,7 +95,7 @@ pub fn resolve(pipeline: &Pipeline, defaults: &Defaults) -> Result<Resolved, Unr
     let has_default_grace = data.termination_grace_period_seconds.is_none();
     let mut data = Data {
         speaks_tls: tls.is_some(),
-        ..resolve_data(data, &common, defaults, &mut problems)
+        ..data::resolve(data, &common, defaults, &mut problems)
     };
     if duke.replicas == 0 && has_default_grace {
         data.grace_period = ONE_POD_GRACE_PERIOD;
@@ -294,106 +287,6 @@ fn check_tls(spec: &TlsSpec, names: &Names, problems: &mut Problems) {
     }
 }
 
-fn check_memory(memory: api::MemorySpec, problems: &mut Problems) {
-    if let Some(percent) = memory.max_memory_percent {
-        problems.count("spec.pipeline.memory.maxMemoryPercent", percent, 0, 90);
-    }
-    if let Some(percent) = memory.clients_percent {
-        problems.count("spec.pipeline.memory.clientsPercent", percent, 0, 50);
-    }
-}
-
-fn resolve_data(
-    spec: &DataSpec,
-    common: &Placement,
-    defaults: &Defaults,
-    problems: &mut Problems,
-) -> Data {
-    let DataSpec {
-        replicas,
-        image,
-        image_pull_policy,
-        resources,
-        memory,
-        resize_policy: _,
-        master_update_strategy: _,
-        custom_config: _,
-        command,
-        installer_resources,
-        exporter,
-        shutdown_config_map,
-        termination_grace_period_seconds,
-        storage,
-        affinity: _,
-        tolerations: _,
-        hard_anti_affinity,
-        config: _,
-        modules: _,
-        image_pull_secrets: _,
-        disruption_budget,
-        pod_template: _,
-        unknown: _,
-    } = spec;
-    let image = image
-        .clone()
-        .unwrap_or_else(|| defaults.redis_image.clone());
-    let command = server_command(command, &image, problems);
-    let pods = pod_template::Section::data(spec);
-    let grace_period = termination_grace_period_seconds.unwrap_or(GRACE_PERIOD);
-    if !(1..=GRACE_PERIOD_MAX).contains(&grace_period) {
-        problems.add(
-            "spec.pipeline.terminationGracePeriodSeconds",
-            format!("must be between 1 and {GRACE_PERIOD_MAX}, not {grace_period}"),
-        );
-    }
-    Data {
-        replicas: problems.count("spec.pipeline.replicas", *replicas, 1, DATA_REPLICAS_MAX),
-        container: Container {
-            image,
-            pull_policy: image_pull_policy.unwrap_or_default(),
-            command,
-            resources: resources
-                .clone()
-                .unwrap_or_else(|| requests(REQUESTS[0].1, REQUESTS[1].1)),
-        },
-        custom: config::resolve(spec, problems),
-        exporter: exporter::resolve("spec.pipeline", exporter.as_ref(), defaults, problems),
-        memory: memory.inspect(|memory| check_memory(*memory, problems)),
-        speaks_tls: false,
-        agent_image: defaults.duke_image.clone(),
-        installer_resources: installer_resources.clone(),
-        shutdown: shutdown_config_map.clone(),
-        grace_period,
-        storage: storage::resolve(storage.clone().unwrap_or_default(), problems),
-        placement: pods.placement(common, *hard_anti_affinity, problems),
-        overrides: pods.overrides(defaults, problems),
-        has_budget: disruption_budget.enabled,
-        default_image: defaults.redis_image.clone(),
-        module_folders: config::module_folders(spec, problems),
-    }
-}
-
-fn server_command(command: &[String], image: &str, problems: &mut Problems) -> Vec<String> {
-    if command
-        .iter()
-        .any(|word| word.eq_ignore_ascii_case("--appendonly"))
-    {
-        problems.add(
-            "spec.pipeline.command",
-            "with --appendonly, a server that has an RDB file but no AOF starts empty; set it in \
-             customConfig instead",
-        );
-    }
-    if command.is_empty() {
-        vec![
-            image::server_program(image).to_owned(),
-            SERVER_CONFIG.to_owned(),
-        ]
-    } else {
-        command.to_vec()
-    }
-}
-
 /// Small requests and no limits: enough to be scheduled fairly, too little to stand in the way.
 fn requests(cpu: &str, memory: &str) -> ResourceRequirements {
     ResourceRequirements {
@@ -408,6 +301,7 @@ fn requests(cpu: &str, memory: &str) -> ResourceRequirements {
 mod backup;
 mod binding;
 mod config;
+mod data;
 mod defaults;
 mod discovery;
 mod duke;

@@ -2,9 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use serde_json::Map;
+
 use super::{Defaults, Problems, exporter, pod_template::Section, requests};
 use crate::api::{
-    DUKE_METRICS_PORT, DukeSpec, MASTER_NAME,
+    DUKE_METRICS_PORT, DisruptionBudgetSpec, DukeSpec, MASTER_NAME,
     directive::{self, DUKE_SETTINGS},
     resolved::{Container, Duke, Placement},
     rule::DUKE_REPLICAS_MAX,
@@ -79,6 +81,33 @@ pub(super) fn resolve(
         placement: pods.placement(common, *hard_anti_affinity, problems),
         overrides: pods.overrides(defaults, problems),
         has_budget: disruption_budget.enabled,
+    }
+}
+
+/// The part of the spec whose change restarts the pods, for the [template hash](super::template_hashes). A field that restarts
+/// nothing gets a constant.
+pub(super) fn hashed(spec: &DukeSpec) -> DukeSpec {
+    let spec = spec.clone();
+    DukeSpec {
+        replicas: 0,
+        image: spec.image,
+        image_pull_policy: spec.image_pull_policy,
+        resources: spec.resources,
+        custom_config: Vec::new(),
+        command: spec.command,
+        quorum: None,
+        exporter: spec.exporter.filter(|exporter| exporter.enabled),
+        affinity: spec.affinity,
+        tolerations: spec.tolerations,
+        hard_anti_affinity: spec.hard_anti_affinity,
+        down_after_milliseconds: None,
+        failover_timeout_milliseconds: None,
+        parallel_syncs: None,
+        image_pull_secrets: spec.image_pull_secrets,
+        disruption_budget: DisruptionBudgetSpec { enabled: true },
+        pod_template: spec.pod_template,
+        master_names: spec.master_names,
+        unknown: Map::new(),
     }
 }
 

@@ -8,19 +8,11 @@
 //! A field that is added to the spec later must be left out of JSON when it is not given, or every
 //! hash changes and every Pipeline is rolled by the upgrade.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use serde::Serialize;
-use serde_json::Map;
 
-use super::config;
+use super::{data, duke};
 use crate::{
-    api::{
-        DataSpec, Discovery, DisruptionBudgetSpec, DukeSpec, Durability, Expose, Metadata,
-        PipelineSpec, StorageSpec,
-        directive::{self, Directive},
-        resolved::TemplateHashes,
-    },
+    api::{Discovery, Durability, Expose, Metadata, PipelineSpec, resolved::TemplateHashes},
     render::hash,
 };
 
@@ -55,8 +47,8 @@ pub(super) fn of(spec: &PipelineSpec, restarted_at: Option<&str>) -> TemplateHas
         unknown: _,
     } = spec;
     let placement = (hard_anti_affinity, node_affinity, tolerations);
-    let data = digest(&(of_data(pipeline), placement, restarted_at));
-    let duke = digest(&(of_dukes(duke), placement, restarted_at));
+    let data = digest(&(data::hashed(pipeline), placement, restarted_at));
+    let duke = digest(&(duke::hashed(duke), placement, restarted_at));
     let [data, duke] = [data, duke].map(|hash| {
         if *inherited_metadata == Metadata::default() {
             hash
@@ -89,77 +81,6 @@ pub(super) fn of(spec: &PipelineSpec, restarted_at: Option<&str>) -> TemplateHas
 fn marked(hash: String, features: &[(&str, bool)]) -> String {
     let used = features.iter().filter(|(_, is_used)| *is_used);
     used.fold(hash, |hash, (name, _)| digest(&(name, hash)))
-}
-
-/// Names every field: either it changes the pods and is kept, or it gets a constant.
-fn of_data(spec: &DataSpec) -> (DataSpec, BTreeSet<String>) {
-    let at_start = |line: &Directive| directive::needs_restart(&line.name);
-    let mapped = spec
-        .config
-        .iter()
-        .map(|(name, value)| config::map_line(name, value));
-    let lines = spec.custom_config.iter().cloned().chain(mapped);
-    let restarting = lines
-        .filter_map(|line| directive::parse(&line).ok().flatten())
-        .filter(at_start)
-        .map(|directive| directive.line)
-        .collect();
-    let spec = spec.clone();
-    let hashed = DataSpec {
-        replicas: 0,
-        image: spec.image,
-        image_pull_policy: spec.image_pull_policy,
-        resources: spec.resources,
-        memory: None,
-        resize_policy: None,
-        master_update_strategy: None,
-        custom_config: Vec::new(),
-        command: spec.command,
-        installer_resources: spec.installer_resources,
-        exporter: spec.exporter.filter(|exporter| exporter.enabled),
-        shutdown_config_map: spec.shutdown_config_map,
-        termination_grace_period_seconds: spec.termination_grace_period_seconds,
-        // Retention is a field of the StatefulSet, not of its pods.
-        storage: spec.storage.map(|storage| StorageSpec {
-            keep_after_deletion: true,
-            ..storage
-        }),
-        affinity: spec.affinity,
-        tolerations: spec.tolerations,
-        hard_anti_affinity: spec.hard_anti_affinity,
-        config: BTreeMap::new(),
-        modules: spec.modules,
-        image_pull_secrets: spec.image_pull_secrets,
-        disruption_budget: DisruptionBudgetSpec { enabled: true },
-        pod_template: spec.pod_template,
-        unknown: Map::new(),
-    };
-    (hashed, restarting)
-}
-
-fn of_dukes(spec: &DukeSpec) -> DukeSpec {
-    let spec = spec.clone();
-    DukeSpec {
-        replicas: 0,
-        image: spec.image,
-        image_pull_policy: spec.image_pull_policy,
-        resources: spec.resources,
-        custom_config: Vec::new(),
-        command: spec.command,
-        quorum: None,
-        exporter: spec.exporter.filter(|exporter| exporter.enabled),
-        affinity: spec.affinity,
-        tolerations: spec.tolerations,
-        hard_anti_affinity: spec.hard_anti_affinity,
-        down_after_milliseconds: None,
-        failover_timeout_milliseconds: None,
-        parallel_syncs: None,
-        image_pull_secrets: spec.image_pull_secrets,
-        disruption_budget: DisruptionBudgetSpec { enabled: true },
-        pod_template: spec.pod_template,
-        master_names: spec.master_names,
-        unknown: Map::new(),
-    }
 }
 
 fn digest(asked: &impl Serialize) -> String {

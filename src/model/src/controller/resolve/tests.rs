@@ -4,7 +4,7 @@ use k8s_openapi::api::core::v1::EmptyDirVolumeSource;
 use serde_json::{Value, json};
 
 use super::{duke::DUKE_DEFAULTS, *};
-use crate::render::stateful_set::VOLUMES;
+use crate::{api::image, render::stateful_set::VOLUMES};
 
 fn pipeline(spec: Value) -> Pipeline {
     let mut pipeline = Pipeline::new("shop", serde_json::from_value(spec).unwrap());
