@@ -21,7 +21,7 @@ use tracing::debug;
 
 use super::{Credentials, subscription::Subscription};
 
-/// The released path of this module, by which `LOG_LEVEL` selects its messages.
+/// With this target, `LOG_LEVEL=pipeline_operator=debug` and the traces include this module's messages.
 const LOG_TARGET: &str = "pipeline_operator::redis_client::listen";
 
 /// What a Duke publishes that makes the controller look.

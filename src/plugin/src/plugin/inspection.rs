@@ -111,6 +111,8 @@ pub(super) async fn with_current_image<T>(
 }
 
 fn is_from_older_mover(error: &anyhow::Error) -> bool {
-    let text = error.root_cause().to_string();
-    text.contains("does not understand the request") || text.contains("older than this command")
+    error
+        .root_cause()
+        .to_string()
+        .contains("does not understand the request")
 }

@@ -219,9 +219,6 @@ fn cause_of_end(pod: &Pod) -> Option<String> {
     Some(if ended.reason.as_deref() == Some("OOMKilled") {
         "it ran out of memory; raise --scratch-memory, or spec.backup.resources for a command that only reads"
             .to_owned()
-    } else if message.contains("unrecognized subcommand") {
-        "its operator image is older than this command. Upgrade the operator; for a drill, also restart the Pipeline or pass --image"
-            .to_owned()
     } else {
         format!("exit code {}. {message}", ended.exit_code)
     })
@@ -345,21 +342,7 @@ mod tests {
             cause_of_end(&serde_json::from_value(pod).unwrap())
         };
         assert_eq!(cause(json!({ "running": {} })), None);
-        for (ended, remedy) in [
-            (
-                json!({ "exitCode": 137, "reason": "OOMKilled" }),
-                "--scratch-memory",
-            ),
-            (
-                json!({ "exitCode": 2, "message": "error: unrecognized subcommand 'serve'" }),
-                "Upgrade the operator",
-            ),
-        ] {
-            assert!(
-                cause(json!({ "terminated": ended }))
-                    .unwrap()
-                    .contains(remedy)
-            );
-        }
+        let killed = json!({ "terminated": { "exitCode": 137, "reason": "OOMKilled" } });
+        assert!(cause(killed).unwrap().contains("--scratch-memory"));
     }
 }

@@ -37,8 +37,8 @@ impl KnownNode {
         let [ip, port, state, role, master_host, master_port, ..] = row else {
             return Err("a node row is too short".to_owned());
         };
-        // A Duke that is too old to say counts every process.
-        let is_caught_up = row.get(CAUGHT_UP).is_none_or(|word| word == "yes");
+        // A shorter row stays readable, so that the operator can report its Duke as unsupported.
+        let is_caught_up = row.get(CAUGHT_UP).is_some_and(|word| word == "yes");
         Ok(Self {
             address: address(ip, port)?,
             up: state == "up",
@@ -63,8 +63,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_process_has_caught_up_unless_the_duke_denies_it() {
-        for (end, expected) in [(",,yes", Some("r2")), (",,no", None), (",", Some("r2"))] {
+    fn a_process_has_caught_up_if_the_duke_reports_it() {
+        for (end, expected) in [(",,yes", Some("r2")), (",,no", None)] {
             let row = format!("10.0.0.2,6379,up,replica,10.0.0.1,6379,up,5,r2{end}");
             let row: Vec<String> = row.split(',').map(str::to_owned).collect();
             let node = KnownNode::read(&row).unwrap();

@@ -63,10 +63,7 @@ fn status(master_ip: &str) -> Value {
 fn why_there_is_no_master_and_who_refuses_is_read_where_it_is_said() {
     let silent = read_status(&status("10.0.0.9")).unwrap();
     assert_eq!((silent.reason.as_str(), silent.refused_by.len()), ("", 0));
-    assert_eq!(
-        silent.nodes[0].refusal, "",
-        "an older Duke's row ends before"
-    );
+    assert_eq!(silent.nodes[0].refusal, "");
     let refusal = "WRONGPASS invalid username-password pair";
     let items = vec![
         bulk("reason"),
@@ -145,7 +142,7 @@ fn a_status_is_read_whole() {
     assert_eq!((generation, number, names.as_str()), (&2, &4, "9f"));
     assert_eq!((report.in_force, report.nodes_version), (true, 8));
     assert_eq!((report.electors.len(), report.quorum), (2, 2));
-    assert_eq!(report.former, None, "nor does an older Duke speak of it");
+    assert_eq!(report.former, None);
     assert_eq!(report.members[0].address, "10.0.1.1:26379".parse().unwrap());
     assert_eq!(report.settings["down-after-milliseconds"], "1000");
 }
