@@ -42,6 +42,7 @@ pub mod stateful_set;
 pub mod tls;
 pub mod user;
 
+pub use mover::config_variable;
 pub use service::slice::{AddressFamily, Endpoint, Slices, slices};
 pub use user::{
     application::ApplicationUser,

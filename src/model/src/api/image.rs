@@ -48,13 +48,16 @@ const VALKEY_PIPELINE_FIXES: [((u32, u32), u32); 2] = [((9, 0), 6), ((9, 1), 2)]
 const TESTED_REDIS: (u32, u32) = (8, 8);
 const TESTED_VALKEY: (u32, u32) = (9, 1);
 
-fn tag(image: &str) -> Option<&str> {
+/// The tag of an image, without its digest.
+#[must_use]
+pub fn tag(image: &str) -> Option<&str> {
     let name = image.split('@').next()?.rsplit('/').next()?;
     Some(name.split_once(':')?.1)
 }
 
 /// The major and minor version at the start of a version or tag.
-fn series(version: &str) -> Option<(u32, u32)> {
+#[must_use]
+pub fn series(version: &str) -> Option<(u32, u32)> {
     let mut parts = version.trim_start_matches('v').split(['.', '-']);
     Some((parts.next()?.parse().ok()?, parts.next()?.parse().ok()?))
 }

@@ -200,8 +200,7 @@ impl<'a> Mover<'a> {
 
     /// Passes the subcommand's configuration in the environment.
     pub(super) fn with_config(mut self, config: &impl Serialize) -> Self {
-        // The kubelet would expand `$(NAME)`.
-        let text = json!(config).to_string().replace('$', "\\u0024");
+        let text = config_variable(config);
         let variables = self.container.env.get_or_insert_default();
         variables.retain(|it| it.name != CONFIG_ENV);
         variables.push(pod::variable(CONFIG_ENV, text));
@@ -344,4 +343,9 @@ pub(super) fn without(config: &impl Serialize, keys: &[&str]) -> Value {
         fields.retain(|key, _| !keys.contains(&key.as_str()));
     }
     config
+}
+
+/// The value of [`CONFIG_ENV`]. It has no `$`, because the kubelet would expand `$(NAME)`.
+pub fn config_variable(config: &impl Serialize) -> String {
+    json!(config).to_string().replace('$', "\\u0024")
 }

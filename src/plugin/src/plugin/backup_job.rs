@@ -60,7 +60,7 @@ pub(super) async fn back_up_and_release(
     if !release.is_empty() {
         add_release(&mut job, release)?;
     }
-    let jobs: Api<Job> = Api::namespaced(cluster.client.clone(), &cluster.namespace);
+    let jobs = cluster.api::<Job>();
     let created = jobs.create(&PostParams::default(), &job).await;
     let job = created.context("creating the backup Job")?.name_any();
     if no_wait {
@@ -110,13 +110,12 @@ fn add_release(job: &mut Job, ids: &[String]) -> anyhow::Result<()> {
     // A map keeps the fields that only a newer operator knows.
     let mut config: serde_json::Map<String, serde_json::Value> = serde_json::from_str(text)?;
     config.insert("release".to_owned(), ids.into());
-    // The kubelet would expand `$(NAME)`.
-    *text = serde_json::to_string(&config)?.replace('$', "\\u0024");
+    *text = render::config_variable(&config);
     Ok(())
 }
 
 async fn wait(cluster: &Cluster, jobs: &Api<Job>, name: &str) -> anyhow::Result<Box<Completed>> {
-    let pods: Api<Pod> = Api::namespaced(cluster.client.clone(), &cluster.namespace);
+    let pods = cluster.api::<Pod>();
     let selector = format!("batch.kubernetes.io/job-name={name}");
     let of_job = ListParams::default().labels(&selector);
     let mut progress = Progress::new();
@@ -164,7 +163,7 @@ pub(super) fn require_backups(pipeline: &Pipeline) -> anyhow::Result<&BackupSpec
 pub(super) async fn cron_job(cluster: &Cluster, pipeline: &Pipeline) -> anyhow::Result<CronJob> {
     require_backups(pipeline)?;
     let name = Task::Backup.name(&pipeline.names());
-    let api: Api<CronJob> = Api::namespaced(cluster.client.clone(), &cluster.namespace);
+    let api = cluster.api::<CronJob>();
     let found = api.get_opt(&name).await.context("reading the CronJob")?;
     let ours = found.filter(|it| Task::of(it.labels()) == Some(Task::Backup));
     ours.with_context(|| {

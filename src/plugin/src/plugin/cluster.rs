@@ -11,7 +11,7 @@ use hyper_util::client::proxy::matcher::Matcher;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Event, Pod, Secret};
 use kube::{
-    Client, Config, ResourceExt,
+    Client, Config, Resource, ResourceExt,
     api::ListParams,
     config::KubeConfigOptions,
     runtime::{WatchStreamExt as _, watcher},
@@ -41,6 +41,11 @@ pub(super) struct Cluster {
 }
 
 impl Cluster {
+    /// The objects of a kind in the namespace.
+    pub(super) fn api<K: Resource<DynamicType = ()>>(&self) -> Api<K> {
+        Api::namespaced(self.client.clone(), &self.namespace)
+    }
+
     /// Finds the cluster as kubectl does.
     ///
     /// # Errors
@@ -146,7 +151,7 @@ impl Cluster {
     }
 
     async fn events_of(&self, about: &str) -> Result<Vec<Event>, kube::Error> {
-        let events: Api<Event> = Api::namespaced(self.client.clone(), &self.namespace);
+        let events = self.api::<Event>();
         let found = events.list(&ListParams::default().fields(about)).await?;
         let mut found = found.items;
         found.sort_by_key(|event| std::cmp::Reverse(told_at(event)));
@@ -182,7 +187,7 @@ impl Cluster {
     }
 
     async fn login(&self, pipeline: &Pipeline, master: &str) -> anyhow::Result<Login> {
-        let secrets: Api<Secret> = Api::namespaced(self.client.clone(), &self.namespace);
+        let secrets = self.api::<Secret>();
         let parent = pipeline.spec.shard.as_ref().map(|it| it.parent.clone());
         let name = parent.unwrap_or_else(|| pipeline.name_any());
         let secret = Names::new(&name).binding_secret();

@@ -20,8 +20,8 @@ use super::{
 };
 use crate::api::{Pipeline, Promote};
 
-mod fence;
 mod force;
+mod link;
 mod logins;
 mod obstacles;
 mod progress;

@@ -157,7 +157,7 @@ impl Report {
 
     /// Which Secrets there are; what is in them is not asked for.
     async fn add_secrets(&mut self, cluster: &Cluster, name: &str) {
-        let all: Api<Secret> = Api::namespaced(cluster.client.clone(), &cluster.namespace);
+        let all = cluster.api::<Secret>();
         let ours = ListParams::default().labels(&of_group(name));
         match all.list_metadata(&ours).await {
             // Nothing but names: annotations have hashes of what is in them.
@@ -171,7 +171,7 @@ impl Report {
 
     /// The events about the Pipeline and about whatever is called after it.
     async fn add_events(&mut self, cluster: &Cluster, name: &str) -> anyhow::Result<()> {
-        let all: Api<Event> = Api::namespaced(cluster.client.clone(), &cluster.namespace);
+        let all = cluster.api::<Event>();
         let names = Names::new(name);
         let is_ours = |event: &Event| {
             let about = event.involved_object.name.as_deref().unwrap_or_default();
@@ -192,7 +192,7 @@ impl Report {
 
     /// The logs of all containers, also from before their last restart.
     async fn add_logs(&mut self, cluster: &Cluster, pods: &[Pod]) {
-        let api: Api<Pod> = Api::namespaced(cluster.client.clone(), &cluster.namespace);
+        let api = cluster.api::<Pod>();
         let wanted = pods.iter().flat_map(|pod| {
             let name = pod.name_any();
             let containers = pod

@@ -83,8 +83,7 @@ pub(super) async fn read_shards(
     let text = text.context("the backup Job has no configuration")?;
     let mut config: Config = serde_json::from_str(text)?;
     config.store.url = shard::root(&config.store.url, 0).to_owned();
-    // The kubelet would expand `$(NAME)`.
-    *text = serde_json::to_string(&config)?.replace('$', "\\u0024");
+    *text = render::config_variable(&config);
     Box::pin(list_with(cluster, &pod, start_max)).await
 }
 

@@ -4,7 +4,10 @@ use serde_json::{Value, json};
 
 use super::{conversion::Conversion, follow, placement, pods, server, tree::join};
 use crate::{
-    api::{image::EXPORTER, label::Component},
+    api::{
+        image::{EXPORTER, series, tag},
+        label::Component,
+    },
     controller::resolve::SERVER_CONFIG,
 };
 
@@ -159,10 +162,7 @@ fn exporter(job: &mut Conversion, from: &str, kind: Component) {
 
 /// The major and minor version in an image's tag.
 fn version(image: &str) -> Option<(u32, u32)> {
-    let mut numbers = server::tag(image)?
-        .trim_start_matches('v')
-        .split(['.', '-']);
-    Some((numbers.next()?.parse().ok()?, numbers.next()?.parse().ok()?))
+    series(tag(image)?)
 }
 
 /// Early versions have the tag in `version`, and forks select Valkey with an engine field.

@@ -7,7 +7,7 @@ use super::{
     follow, placement, pods, server,
     tree::{self, join},
 };
-use crate::api::{MASTER_NAME, label::Component};
+use crate::api::{MASTER_NAME, image, label::Component};
 
 /// Defaults, and settings of the old workloads and images.
 pub(super) const UNNEEDED: &str = "updateStrategy podManagementPolicy ignoreAnnotations minReadySeconds livenessProbe readinessProbe pdb \
@@ -143,7 +143,7 @@ fn data(job: &mut Conversion) {
     let from = "spec.kubernetesConfig.image";
     match job.text(from).unwrap_or_default() {
         name if name.is_empty() || name.contains("opstree/") => {
-            server::official_image(job, from, name.contains("valkey"), server::tag(&name));
+            server::official_image(job, from, name.contains("valkey"), image::tag(&name));
         }
         name => server::image(job, from, &name),
     }

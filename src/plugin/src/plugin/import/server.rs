@@ -27,9 +27,9 @@ const VALKEY_VERSION: &str = "8.1";
 /// Sets the server image, unless its version is unsupported.
 pub(super) fn image(job: &mut Conversion, from: &str, name: &str) {
     if job.shards.is_some() {
-        return shard_image::keep_or_raise(job, from, name, tag(name));
+        return shard_image::keep_or_raise(job, from, name, image::tag(name));
     }
-    let major = tag(name).and_then(|tag| tag.split(['.', '-']).next()?.parse::<u32>().ok());
+    let major = image::tag(name).and_then(|tag| tag.split(['.', '-']).next()?.parse::<u32>().ok());
     if major.is_some_and(|major| major < 7) {
         job.omit(
             from,
@@ -41,18 +41,6 @@ pub(super) fn image(job: &mut Conversion, from: &str, name: &str) {
     } else {
         job.set("pipeline.image", name);
     }
-}
-
-pub(super) fn tag(image: &str) -> Option<&str> {
-    Some(
-        image
-            .split('@')
-            .next()?
-            .rsplit('/')
-            .next()?
-            .split_once(':')?
-            .1,
-    )
 }
 
 /// Replaces a vendor's image, which needs its start script, with the official one of the same series.

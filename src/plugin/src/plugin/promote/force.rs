@@ -9,7 +9,7 @@ use kube::{ResourceExt as _, api::ListParams};
 use pipeline_mover_api::cluster::FenceReport;
 use tokio::time::{sleep, timeout};
 
-use super::{POLL_INTERVAL, fence, progress};
+use super::{POLL_INTERVAL, link, progress};
 use crate::{
     api::{ConditionType, FollowStage, Phase, Pipeline, follow::AWAITS_FENCE, label},
     plugin::{cluster::Cluster, error::describe, say},
@@ -74,7 +74,7 @@ async fn change_fence(
     lifts: bool,
 ) -> anyhow::Result<FenceReport> {
     let source = progress::standby(shard).and_then(|it| it.source.as_deref());
-    fence::run_partial(
+    link::partial_fence(
         cluster,
         &shard.name_any(),
         source.unwrap_or_default(),

@@ -15,15 +15,12 @@ use crate::{
         ConditionType, Discovery, PasswordSecret, Pipeline, Promote, access::CLIENT_USER,
         condition, rights::RESERVED_USERS,
     },
-    kubernetes::request::Api,
     plugin::{cluster::Cluster, error::describe, say},
     render::{
         client::{PASSWORD, USERNAME},
         tls::text,
     },
 };
-
-mod link;
 
 /// The Secrets that were read, or why one could not be, by name.
 type Secrets = BTreeMap<String, Result<Secret, String>>;
@@ -41,7 +38,7 @@ pub(super) struct Findings {
 
 /// `pipeline` has the effective spec or template. `groups` are the Pipeline itself, or all shards.
 pub(super) async fn check(cluster: &Cluster, pipeline: &Pipeline, groups: &[Pipeline]) -> Findings {
-    let api: Api<Secret> = Api::namespaced(cluster.client.clone(), &cluster.namespace);
+    let api = cluster.api::<Secret>();
     let mut secrets = Secrets::new();
     for name in secret_names(pipeline) {
         let found = Box::pin(api.get(&name)).await.map_err(describe);
@@ -74,7 +71,7 @@ async fn ask_source(
     });
     let name = group?.name_any();
     Some(match passwords(pipeline, secrets) {
-        Ok(passwords) => link::ask(cluster, &name, &passwords)
+        Ok(passwords) => super::link::logins(cluster, &name, &passwords)
             .await
             .map_err(describe),
         Err(why) => Err(why),

@@ -241,12 +241,7 @@ pub(super) fn standby(pipeline: &Pipeline) -> Option<&FollowStatus> {
 }
 
 pub(super) fn condition(pipeline: &Pipeline, kind: ConditionType) -> Option<&Condition> {
-    pipeline
-        .status
-        .as_ref()?
-        .conditions
-        .iter()
-        .find(|it| it.type_ == kind.as_str())
+    kind.find(&pipeline.status.as_ref()?.conditions)
 }
 
 #[cfg(test)]

@@ -12,7 +12,6 @@ use super::{patch, template};
 use crate::{
     api::{AdditionalService, Pipeline, ServiceTarget, label},
     controller::resolve::{Defaults, resolve},
-    kubernetes::request::Api,
     plugin::{cluster::Cluster, edit::MANAGER, say},
     render,
 };
@@ -81,7 +80,7 @@ async fn replace(
     is_sharded: bool,
     dry_run: bool,
 ) -> anyhow::Result<Vec<i32>> {
-    let api: Api<Service> = Api::namespaced(cluster.client.clone(), &cluster.namespace);
+    let api = cluster.api::<Service>();
     let context = || format!("taking over service/{name}");
     let old = api.get_opt(name).await.with_context(context)?;
     let old = old.with_context(|| {

@@ -11,7 +11,7 @@ use serde_json::json;
 use tokio::time::{sleep, timeout};
 
 use super::{
-    POLL_INTERVAL, READ_TIMEOUT, accept_missing_commands, confirm, fence, force, logins, obstacles,
+    POLL_INTERVAL, READ_TIMEOUT, accept_missing_commands, confirm, force, link, logins, obstacles,
     progress::{self, FENCE, Steps},
     service, template,
 };
@@ -91,7 +91,7 @@ pub(in crate::plugin) async fn run(
         if let Some(shard) = first {
             force::prepare(cluster, name).await?;
             // A request that was withdrawn meanwhile must not be followed by a fence.
-            Progress::of(&template::api(cluster).get(name).await?)?;
+            Progress::of(&cluster.api::<ShardedPipeline>().get(name).await?)?;
             Box::pin(force::save_writes(cluster, name, shard)).await?;
             Box::pin(escalate(cluster, parent)).await?;
         }
@@ -136,7 +136,7 @@ async fn escalate(cluster: &Cluster, parent: &ShardedPipeline) -> anyhow::Result
             "the source may be fenced; repeat this command, or run: kubectl pipeline promote {name} --cancel"
         )
     };
-    let present = template::api(cluster).get(&name).await;
+    let present = cluster.api::<ShardedPipeline>().get(&name).await;
     Progress::of(&present.with_context(retry)?).with_context(retry)?;
     let requested = request(cluster, parent, Promote::Force).await;
     requested.map(drop).with_context(retry)
@@ -216,7 +216,7 @@ async fn wait(
     cluster: &Cluster,
     arguments: &PromoteArguments,
 ) -> anyhow::Result<Option<ShardedPipeline>> {
-    let (name, api) = (&arguments.name, template::api(cluster));
+    let (name, api) = (&arguments.name, cluster.api::<ShardedPipeline>());
     let (mut steps, mut has_tried, mut fenced_at) = (Steps::default(), false, None::<Instant>);
     loop {
         let Ok(Ok(found)) = timeout(READ_TIMEOUT, api.get_opt(name)).await else {
@@ -254,7 +254,7 @@ async fn wait(
 
 /// Returns the time of the fence, if this command has set it.
 async fn set_fence(cluster: &Cluster, parent: &ShardedPipeline) -> anyhow::Result<Option<Instant>> {
-    let why = match fence::run(cluster, &parent.name_any(), false).await {
+    let why = match link::fence(cluster, &parent.name_any(), false).await {
         Ok(FenceReport::Changed(0)) => return Ok(None),
         Ok(FenceReport::Changed(servers)) => {
             say(&format!("Fenced the source; servers changed: {servers}.\n"))?;
@@ -293,7 +293,7 @@ async fn withdraw(cluster: &Cluster, parent: &ShardedPipeline) -> anyhow::Result
 }
 
 async fn lift(cluster: &Cluster, name: &str) -> anyhow::Result<&'static str> {
-    let mut report = fence::run(cluster, name, true).await;
+    let mut report = link::fence(cluster, name, true).await;
     if !matches!(report, Ok(FenceReport::Changed(_)))
         && let Some(servers) = Box::pin(force::lift(cluster, name)).await
     {

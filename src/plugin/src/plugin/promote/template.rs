@@ -6,13 +6,8 @@ use serde_json::{Value, json};
 
 use crate::{
     api::ShardedPipeline,
-    kubernetes::request::Api,
     plugin::{cluster::Cluster, edit},
 };
-
-pub(super) fn api(cluster: &Cluster) -> Api<ShardedPipeline> {
-    Api::namespaced(cluster.client.clone(), &cluster.namespace)
-}
 
 /// Merges `change` into the template, unless the object was replaced.
 pub(super) async fn patch(
@@ -22,6 +17,6 @@ pub(super) async fn patch(
 ) -> anyhow::Result<ShardedPipeline> {
     let name = parent.name.as_deref().unwrap_or_default();
     let patch = json!({ "metadata": { "uid": parent.uid }, "spec": { "template": change } });
-    let patched = Box::pin(edit::patch(&api(cluster), name, patch)).await;
+    let patched = Box::pin(edit::patch(&cluster.api(), name, patch)).await;
     patched.with_context(|| format!("patching shardedpipeline/{name}"))
 }

@@ -181,10 +181,7 @@ impl Overview {
             .standby
             .as_ref()
             .filter(|it| it.stage == FollowStage::Following);
-        let is_following = !self
-            .conditions
-            .iter()
-            .any(|it| it.type_ == ConditionType::Following.as_str());
+        let is_following = ConditionType::Following.find(&self.conditions).is_none();
         match standby
             .filter(|_| is_following)
             .and_then(|it| it.lag_seconds)

@@ -84,12 +84,7 @@ fn state(pipeline: &Pipeline, now: Timestamp) -> State {
     // An older status may describe the target that was just corrected.
     let status = pipeline.status.as_ref();
     let status = status.filter(|it| it.observed_generation >= pipeline.metadata.generation);
-    let find = |kind: ConditionType| {
-        status?
-            .conditions
-            .iter()
-            .find(|it| it.type_ == kind.as_str())
-    };
+    let find = |kind: ConditionType| kind.find(&status?.conditions);
     let own_store = status.and_then(|it| it.restore.as_ref()?.backup_store.as_ref());
     if own_store.is_some_and(|it| it.is_source) {
         return State::Overruled;
