@@ -9,12 +9,10 @@ use anyhow::{Context, Result, ensure};
 use clap::Args;
 use futures::FutureExt as _;
 use pipeline_model::api::MASTER_NAME;
-use rustix::process::Signal;
 use serde::{Deserialize, Serialize};
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
     net::{TcpStream, lookup_host},
-    process::Command,
     signal::unix::{SignalKind, signal},
     sync::mpsc,
     time::{Instant, MissedTickBehavior, interval, sleep, timeout},
@@ -24,7 +22,7 @@ use super::{
     bulk,
     clock::now_us,
     message::{self, Message},
-    run::Run,
+    run::Running,
     wire::{Wire, encode},
 };
 use crate::scene::patiently;
@@ -78,27 +76,7 @@ pub struct Report {
 }
 
 /// A running generator process.
-#[derive(Debug)]
-pub struct Load(Run);
-
-impl Load {
-    /// Starts a `testbed load` command and waits for its first acknowledged write.
-    ///
-    /// # Errors
-    /// When it cannot start or finds no master.
-    pub async fn start(command: Command) -> Result<Self> {
-        Run::start::<Report>(command).await.map(Self)
-    }
-
-    /// Stops it and returns its report.
-    ///
-    /// # Errors
-    /// When it has already exited, or finds no master at which to count its writes.
-    pub async fn stop(mut self) -> Result<Report> {
-        self.0.signal(Signal::TERM)?;
-        self.0.report().await
-    }
-}
+pub type Load = Running<Report>;
 
 /// Writes to the keys that start with `prefix` until SIGTERM, then prints a [`Report`].
 pub(super) async fn run(mut options: Options, prefix: &'static str) -> Result<()> {

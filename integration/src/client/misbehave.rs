@@ -8,9 +8,8 @@ use std::{cell::RefCell, collections::BTreeMap, fmt, time::Duration};
 use anyhow::Result;
 use clap::{Args, ValueEnum};
 use futures::future::join_all;
-use rustix::process::{Resource, Rlimit, Signal, getrlimit, setrlimit};
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::{
-    process::Command,
     signal::unix::{SignalKind, signal},
     time::sleep,
 };
@@ -18,7 +17,7 @@ use tokio::{
 use self::connection::Connection;
 use super::{
     message::{self, Message},
-    run::Run,
+    run::Running,
     witness::{error_kind, resolve},
 };
 
@@ -146,27 +145,7 @@ pub struct Options {
 pub type Outcomes = BTreeMap<String, u64>;
 
 /// A running `testbed misbehave`. Dropping it kills the process.
-#[derive(Debug)]
-pub struct Misbehaviour(Run);
-
-impl Misbehaviour {
-    /// Starts the command and waits until it has begun.
-    ///
-    /// # Errors
-    /// When it cannot be started.
-    pub async fn start(command: Command) -> Result<Self> {
-        Run::start::<Outcomes>(command).await.map(Self)
-    }
-
-    /// Stops the applications, which closes their connections.
-    ///
-    /// # Errors
-    /// When they ended early.
-    pub async fn stop(mut self) -> Result<Outcomes> {
-        self.0.signal(Signal::TERM)?;
-        self.0.report().await
-    }
-}
+pub type Misbehaviour = Running<Outcomes>;
 
 /// Runs the applications until SIGTERM.
 ///

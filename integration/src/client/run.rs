@@ -1,7 +1,7 @@
 //! Holds a client program from outside: starts it, waits until it has begun, tells it to end, reads what it
 //! saw.
 
-use std::process::Stdio;
+use std::{marker::PhantomData, process::Stdio};
 
 use anyhow::{Context, Result, bail, ensure};
 use rustix::process::Signal;
@@ -108,25 +108,28 @@ impl Writer {
     }
 }
 
-/// A [`discover`] that runs.
+/// A client that runs until it is stopped, and then reports an `R`. Dropping it kills the process.
 #[derive(Debug)]
-pub struct Discoverer(Run);
+pub struct Running<R>(Run, PhantomData<R>);
 
-impl Discoverer {
-    /// Starts the command of a discoverer and waits for its first answer.
+impl<R: DeserializeOwned> Running<R> {
+    /// Starts the command and waits until it has begun.
     ///
     /// # Errors
-    /// When it cannot be started, or gets none.
+    /// When it cannot be started, or ends before it begins.
     pub async fn start(command: Command) -> Result<Self> {
-        Run::start::<discover::Answers>(command).await.map(Self)
+        Ok(Self(Run::start::<R>(command).await?, PhantomData))
     }
 
-    /// Stops it and returns what it saw.
+    /// Stops it and returns its report.
     ///
     /// # Errors
-    /// When it ended before.
-    pub async fn stop(mut self) -> Result<discover::Answers> {
+    /// When it has ended early, or sends no report.
+    pub async fn stop(mut self) -> Result<R> {
         self.0.signal(Signal::TERM)?;
         self.0.report().await
     }
 }
+
+/// A [`discover`] that runs.
+pub type Discoverer = Running<discover::Answers>;

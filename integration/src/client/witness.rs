@@ -7,18 +7,16 @@ use std::{cell::RefCell, collections::BTreeMap, time::Duration};
 use anyhow::{Context, Result};
 use clap::Args;
 use futures::future::join_all;
-use rustix::process::Signal;
 use serde::{Deserialize, Serialize};
 use tokio::{
     net::lookup_host,
-    process::Command,
     signal::unix::{SignalKind, signal},
     time::sleep,
 };
 
 use super::{
     message::{self, Message},
-    run::Run,
+    run::Running,
     wire::{Wire, encode},
 };
 
@@ -56,27 +54,7 @@ pub struct Report {
 }
 
 /// A running `testbed witness`.
-#[derive(Debug)]
-pub struct Witness(Run);
-
-impl Witness {
-    /// Starts the command and waits until it has begun.
-    ///
-    /// # Errors
-    /// When it cannot be started.
-    pub async fn start(command: Command) -> Result<Self> {
-        Run::start::<Report>(command).await.map(Self)
-    }
-
-    /// Stops it and returns its report.
-    ///
-    /// # Errors
-    /// When it ended early.
-    pub async fn stop(mut self) -> Result<Report> {
-        self.0.signal(Signal::TERM)?;
-        self.0.report().await
-    }
-}
+pub type Witness = Running<Report>;
 
 /// Writes and reads until SIGTERM.
 ///

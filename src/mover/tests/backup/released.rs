@@ -26,8 +26,23 @@ fn read(file: &str) -> String {
     fs::read_to_string(format!("{FIXTURE}/{file}")).unwrap()
 }
 
-fn exchanged(command: &str, part: &str) -> Value {
-    serde_json::from_str::<Value>(&read("exchanged.json")).unwrap()[command][part].take()
+pub(crate) fn exchanged(fixture: &str, command: &str, part: &str) -> Value {
+    let text = fs::read_to_string(format!("{fixture}/exchanged.json")).unwrap();
+    serde_json::from_str::<Value>(&text).unwrap()[command][part].take()
+}
+
+/// Fails if a `T` loses a value of the JSON that a release exchanged.
+pub(crate) fn assert_loads<T: DeserializeOwned + Serialize>(
+    fixture: &str,
+    command: &str,
+    part: &str,
+) {
+    let (name, released) = (
+        format!("{command} {part}"),
+        exchanged(fixture, command, part),
+    );
+    let loaded = T::deserialize(&released).unwrap_or_else(|error| panic!("{name}: {error}"));
+    assert_contains(&name, &json!(loaded), &released);
 }
 
 /// A group whose store is a copy of the release's.
@@ -86,7 +101,7 @@ fn a_released_store_is_listed_and_restored_to_every_target() {
     assert_contains(
         "list",
         &json!(catalogue),
-        &exchanged("list", "report")["listed"],
+        &exchanged(FIXTURE, "list", "report")["listed"],
     );
     for (target, lines) in [
         (Target::Backup(FIRST_BACKUP.to_owned()), 1),
@@ -116,19 +131,14 @@ fn a_released_store_accepts_new_backups_and_segments() {
 
 #[test]
 fn released_configurations_and_reports_load_whole() {
-    fn assert_loads<T: DeserializeOwned + Serialize>(command: &str, part: &str) {
-        let (name, released) = (format!("{command} {part}"), exchanged(command, part));
-        let loaded = T::deserialize(&released).unwrap_or_else(|error| panic!("{name}: {error}"));
-        assert_contains(&name, &json!(loaded), &released);
-    }
-    assert_loads::<archive::Config>("archive", "config");
-    assert_loads::<archive::Status>("archive", "status");
-    assert_loads::<backup::Config>("backup", "config");
-    assert_loads::<backup::Report>("backup", "report");
-    assert_loads::<catalogue::Config>("list", "config");
-    assert_loads::<catalogue::Report>("list", "report");
-    assert_loads::<restore::Config>("restore", "config");
-    assert_loads::<restore::Status>("restore", "status");
+    assert_loads::<archive::Config>(FIXTURE, "archive", "config");
+    assert_loads::<archive::Status>(FIXTURE, "archive", "status");
+    assert_loads::<backup::Config>(FIXTURE, "backup", "config");
+    assert_loads::<backup::Report>(FIXTURE, "backup", "report");
+    assert_loads::<catalogue::Config>(FIXTURE, "list", "config");
+    assert_loads::<catalogue::Report>(FIXTURE, "list", "report");
+    assert_loads::<restore::Config>(FIXTURE, "restore", "config");
+    assert_loads::<restore::Status>(FIXTURE, "restore", "status");
 }
 
 /// Each command gets as far as its configuration, which is unusable here. A usage error would exit with 2.

@@ -10,14 +10,13 @@ use std::process::Command;
 
 use pipeline_mover_api::restore::{self, Target};
 use pipeline_mover_api::{Cause, Group, Store, archive, backup, fork, shard};
-use serde::{Serialize, de::DeserializeOwned};
-use serde_json::{Value, json};
+use serde_json::json;
 use tempfile::TempDir;
 
 use super::assert_refused;
 use super::cluster::{MAP, NEW_MAP, Restorer, fill, owner, slot_map, start_restore};
 use crate::bed::{mover, service};
-use crate::released::assert_contains;
+use crate::released::{assert_contains, assert_loads, exchanged};
 
 const FIXTURE: &str = concat!(
     env!("CARGO_MANIFEST_DIR"),
@@ -26,11 +25,6 @@ const FIXTURE: &str = concat!(
 const FIRST_BACKUP: &str = "20270103-175754-7f86";
 const AFTER_ROUND_2: &str = "2027-01-03T17:57:55.112831Z";
 const AFTER_ROUND_4: &str = "2027-01-03T17:57:58.110593Z";
-
-fn exchanged(command: &str, part: &str) -> Value {
-    let text = fs::read_to_string(format!("{FIXTURE}/exchanged.json")).unwrap();
-    serde_json::from_str::<Value>(&text).unwrap()[command][part].take()
-}
 
 /// A copy of the release's store.
 struct Released {
@@ -98,7 +92,7 @@ fn contents(restorer: &Restorer, slots: &str) -> String {
 fn a_released_store_is_listed_and_restored_with_the_slot_map_of_each_target() {
     let released = Released::new();
     let listed = json!(mover::list(&released.store));
-    assert_contains("list", &listed, &exchanged("list", "report"));
+    assert_contains("list", &listed, &exchanged(FIXTURE, "list", "report"));
     let time = |text: &str| Target::Time(text.parse().unwrap());
     for (target, map, expected) in [
         (Target::Backup(FIRST_BACKUP.into()), MAP, ["b=1 c=1", "a=1"]),
@@ -177,17 +171,12 @@ fn a_former_owner_of_a_released_folder_continues_in_a_fork() {
 
 #[test]
 fn released_configurations_and_reports_load_whole() {
-    fn assert_loads<T: DeserializeOwned + Serialize>(command: &str, part: &str) {
-        let (name, released) = (format!("{command} {part}"), exchanged(command, part));
-        let loaded = T::deserialize(&released).unwrap_or_else(|error| panic!("{name}: {error}"));
-        assert_contains(&name, &json!(loaded), &released);
-    }
-    assert_loads::<archive::Config>("archive", "config");
-    assert_loads::<archive::Status>("archive", "status");
-    assert_loads::<backup::Config>("backup", "config");
-    assert_loads::<backup::Report>("backup", "report");
+    assert_loads::<archive::Config>(FIXTURE, "archive", "config");
+    assert_loads::<archive::Status>(FIXTURE, "archive", "status");
+    assert_loads::<backup::Config>(FIXTURE, "backup", "config");
+    assert_loads::<backup::Report>(FIXTURE, "backup", "report");
     for purpose in ["survey", "inherit"] {
-        assert_loads::<restore::Config>(purpose, "config");
-        assert_loads::<restore::Status>(purpose, "status");
+        assert_loads::<restore::Config>(FIXTURE, purpose, "config");
+        assert_loads::<restore::Status>(FIXTURE, purpose, "status");
     }
 }
