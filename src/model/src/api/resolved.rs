@@ -233,12 +233,13 @@ impl Data {
     #[must_use]
     pub fn live(&self) -> BTreeMap<String, String> {
         let mut live = BTreeMap::<String, String>::new();
+        let custom = self.custom.iter();
         for Directive {
             name,
             value,
             count: _,
             line: _,
-        } in self.custom_of(false)
+        } in custom.filter(|it| !directive::needs_restart(&it.name))
         {
             match live.get_mut(name) {
                 // As in a file, where `save ""` forgets the lines before it.
@@ -261,12 +262,6 @@ impl Data {
         live
     }
 
-    /// The custom directives that a server reads at its start only, as they were written.
-    #[must_use]
-    pub fn at_start(&self) -> Vec<&Directive> {
-        self.custom_of(true).collect()
-    }
-
     /// Whether a server that is stopped in order finds its data again: it has a volume of its own,
     /// and writes its data there.
     #[must_use]
@@ -277,12 +272,6 @@ impl Data {
             .get("appendonly")
             .is_some_and(|value| value.eq_ignore_ascii_case("yes"));
         has_volume && (logs || directive::takes_last_snapshot(&live))
-    }
-
-    fn custom_of(&self, at_start: bool) -> impl Iterator<Item = &Directive> {
-        self.custom
-            .iter()
-            .filter(move |directive| directive::needs_restart(&directive.name) == at_start)
     }
 }
 

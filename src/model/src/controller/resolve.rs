@@ -12,12 +12,11 @@ use k8s_openapi::{
 use kube::ResourceExt as _;
 
 pub use self::{data::SERVER_CONFIG, defaults::Defaults, duke::DUKE_CONFIG};
-pub use crate::api::resolved::{
-    Auth, Claim, Container, Data, Duke, Exporter, Placement, Resolved, Storage,
-};
+pub use crate::api::resolved::Resolved;
 use crate::api::{
     self, AuthSpec, Discovery, PasswordSecret, Pipeline, PipelineSpec, TlsSpec, label,
     names::{NAME_MAX, Names, RESERVED_ENDINGS},
+    resolved::{Auth, Data, Placement},
     rights, rule,
 };
 

@@ -107,7 +107,7 @@ pub(super) fn commands(source: &Info, used: &BTreeSet<String>, target: &Target) 
         return None;
     }
     let names = missing(used, series(&target.version));
-    // `Check` is exhaustive, and older operators could not read another variant.
+    // An operator that was rolled back could not read a new variant of `Check`.
     (!names.is_empty()).then(|| Finding {
         check: Check::Modules,
         message: format!(

@@ -4,7 +4,10 @@ use k8s_openapi::api::core::v1::EmptyDirVolumeSource;
 use serde_json::{Value, json};
 
 use super::{duke::DUKE_DEFAULTS, *};
-use crate::{api::image, render::stateful_set::VOLUMES};
+use crate::{
+    api::{image, resolved::Storage},
+    render::stateful_set::VOLUMES,
+};
 
 fn pipeline(spec: Value) -> Pipeline {
     let mut pipeline = Pipeline::new("shop", serde_json::from_value(spec).unwrap());
@@ -274,12 +277,9 @@ fn custom_directives_are_sorted_into_live_and_at_start() {
     let live = resolved.data.live();
     let live: Vec<(&str, &str)> = live.iter().map(|(k, v)| (k.as_str(), v.as_str())).collect();
     assert_eq!(live, [("maxmemory", "2mb"), ("save", "60 1 10 9")]);
-    let at_start: Vec<&str> = resolved
-        .data
-        .at_start()
-        .iter()
-        .map(|directive| directive.line.as_str())
-        .collect();
+    let lines = resolved.data.custom.iter();
+    let at_start = lines.filter(|it| api::directive::needs_restart(&it.name));
+    let at_start: Vec<&str> = at_start.map(|it| it.line.as_str()).collect();
     assert_eq!(at_start, ["databases 4", "loadmodule /m.so"]);
 }
 
