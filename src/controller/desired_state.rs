@@ -17,11 +17,8 @@ use super::{
     client_access::{Login, binding::Bindings, overwritten::PasswordHistory},
     observe::{self, PodFacts, Questions},
     plan::{
-        Requirements, backup,
-        config::{config_file::ConfigFile, credentials::PasswordStatus, sizing},
-        maintenance,
+        input::{Requirements, config::ConfigFile, credentials::PasswordStatus, mode::Activity},
         master::follow::timers,
-        mode::Activity,
     },
     resolve::{Defaults, lifecycle::keep_pinned_template, resolve},
 };
@@ -36,6 +33,7 @@ use crate::{
         shard::Shard,
     },
     certificate::Authority,
+    controller::plan::input::{backup, maintenance, pods::OnePod, sizing},
     kubernetes::{
         ownership::{Owner, Ownership},
         store::Caches,
@@ -390,7 +388,7 @@ pub(super) fn wanted(
         external: external::wanted(resolved),
         external_delay: external::delay(pipeline),
         hostnames: discovery::request::Request::of(pipeline),
-        one_pod: (dukes == 0).then(|| super::plan::OnePod::of(pipeline)),
+        one_pod: (dukes == 0).then(|| OnePod::of(pipeline)),
         encryption,
     }
 }

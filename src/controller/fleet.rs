@@ -8,9 +8,9 @@ use std::{
 use jiff::SignedDuration;
 
 use super::{
-    plan::maintenance::{
-        Offer, Request,
-        pacing::{Member, Pacer, Turn},
+    plan::{
+        input::maintenance::{Offer, Request, Turn},
+        maintenance::pacing::{Member, Pacer},
     },
     resolve::Defaults,
 };

@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use super::plan::LATER;
+use super::plan::step::LATER;
 
 /// The average time between two polls of idle groups: 100 polls per second.
 const SPACING: Duration = Duration::from_millis(10);

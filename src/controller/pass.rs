@@ -22,15 +22,15 @@ use super::{
     memory::Inquiry,
     observe::{self, Cached, Observation, Questions, warning},
     pacing,
-    plan::{self, Halt, Plan, Requirements},
+    plan::{self, Halt, Plan, input::Requirements},
     report,
     snapshot::{Basis, Snapshot},
 };
-use crate::kubernetes::event::EventSink;
 use crate::{
     api::{Durability, Pipeline, PipelineSpec, names::Names},
     kubernetes::{
         cache::NamespacedName,
+        event::EventSink,
         request::Api,
         store::{Guarded, Reads},
     },
@@ -451,7 +451,7 @@ impl Pass<'_> {
         ))
         .await;
         self.group.memory().zones = zones;
-        let survey = plan::shard::survey(wanted, &seen, &self.group.memory());
+        let survey = plan::master::shard::join::survey(wanted, &seen, &self.group.memory());
         if let Some(survey) = survey {
             Box::pin(seen.peers.ask(caches, &self.key.0, survey)).await;
         }
@@ -621,7 +621,7 @@ impl Pass<'_> {
     async fn answer(
         &self,
         executor: &Executor<'_>,
-        answer: &plan::answer::OrderAnswer,
+        answer: &plan::step::answer::OrderAnswer,
     ) -> Result<(), Error> {
         report::publish_answer(&self.event_sink(), answer).await;
         executor

@@ -5,47 +5,37 @@
 
 use std::{collections::BTreeMap, convert::Infallible, time::Duration};
 
+pub(crate) use self::settled::Settled;
 use self::{
-    answer::OrderAnswer,
-    config::{
-        Config,
-        config_file::{self, ConfigFile},
-        credentials::{self, PasswordStatus},
-        settings, sizing,
-        tls::Wish,
+    config::{Config, config_file, credentials, settings},
+    input::{
+        Requirements,
+        mode::Change,
+        remedy, topology,
+        view::{self, Situation},
     },
     master::{
         Master,
         follow::timers,
         membership,
         roles::{self, Endpoints},
-        seeding,
+        seeding, shard,
     },
-    mode::Change,
     objects::{external, renewal, writes::Writes},
     pods::{
         disruption,
         growth::{self, Growth},
         hibernation::Hibernation,
-        retained, scale,
+        one_pod, retained, scale,
     },
-    selection::Selection,
-    situation::Situation,
     status::{Decisions, figures::Figures, phase},
-    step::{Action, ApiRequest, Step},
-    update::{Candidate, Update},
+    step::{Action, ApiRequest, LATER, SOON, Step, answer::OrderAnswer},
+    update::{Candidate, Update, selection::Selection},
 };
-pub use self::{halt::halt, mode::Halt};
-pub(crate) use self::{one_pod::OnePod, settled::Settled};
-use super::{
-    client_access::{
-        Decision, binding::Bindings, overwritten::PasswordHistory, user::UserDecision,
-    },
-    memory::Memory,
-    observe::Observation,
-};
+pub use self::{halt::halt, input::mode::Halt};
+use super::{memory::Memory, observe::Observation};
 use crate::{
-    api::{Durability, Phase, PipelineStatus, names::Names},
+    api::{Durability, Phase, PipelineStatus},
     kubernetes::kind::Object,
     render::{
         ApplicationUser, binding::user::UserLogin, server_config::Files, tls::Bundle,
@@ -53,115 +43,22 @@ use crate::{
     },
 };
 
-pub mod answer;
 pub(crate) mod backup;
 pub mod config;
 mod halt;
+pub mod input;
 pub(crate) mod maintenance;
 pub mod master;
-pub(crate) mod mode;
 pub mod objects;
-mod one_pod;
-pub mod order;
 pub mod pods;
-pub(crate) mod remedy;
 pub(crate) mod route;
-mod selection;
 mod settled;
-pub(crate) mod shard;
-pub mod situation;
 pub mod status;
 pub mod step;
 mod update;
 
 #[cfg(test)]
 mod tests;
-
-/// How soon to look again while something is under way.
-const SOON: Duration = Duration::from_millis(400);
-
-/// How soon to look again when all is well, or waits for a person: servers are asked then, never the
-/// API server.
-pub(super) const LATER: Duration = Duration::from_secs(5);
-
-/// What a plan has to reach: the spec, reduced to what plans look at.
-#[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Requirements {
-    /// The names of its objects.
-    pub names: Names,
-    /// How many data pods.
-    pub data: u16,
-    /// How many Dukes.
-    pub dukes: u32,
-    /// Set if the spec has no Dukes. The first stage of a plan then adds the borrowed pods to both numbers.
-    pub(crate) one_pod: Option<OnePod>,
-    /// How many Dukes must agree that the master is down, if the user says so.
-    pub quorum: Option<u32>,
-    /// Directives for running data nodes, those that go back to their defaults because the spec no
-    /// longer names them included.
-    pub live: BTreeMap<String, String>,
-    /// The data servers' configuration file.
-    pub file: ConfigFile,
-    /// Sentinel settings for running Dukes.
-    pub duke_settings: BTreeMap<String, String>,
-    /// What is promised of clients' writes.
-    pub durability: Durability,
-    /// Whether the spec leaves that to the number of data pods.
-    pub has_default_durability: bool,
-    /// Whether a data pod that is stopped in order finds its data again when it is back.
-    pub persists: bool,
-    /// Which changes the operator may make, and how.
-    pub(crate) lifecycle: crate::api::Lifecycle,
-    /// What the spec asks of the servers' memory; none if the spec cannot be followed.
-    pub(crate) sizing: Option<sizing::Request>,
-    /// The backups that the spec asks for.
-    pub(crate) backup: Option<backup::Request>,
-    /// What is known of the system users' passwords.
-    pub passwords: PasswordStatus,
-    /// Who may log in as an ordinary client; none if the spec cannot be followed.
-    pub clients: Option<Decision>,
-    /// The users of applications, by name.
-    pub users: BTreeMap<String, UserDecision>,
-    /// Which passwords of both were written over.
-    pub history: PasswordHistory,
-    /// Whether a Secret tells applications how to reach the group.
-    pub binding: bool,
-    /// The Secrets of `spec.bindings`.
-    pub(crate) bindings: Bindings,
-    /// The names of the external Services.
-    pub(crate) external: Vec<String>,
-    /// How long a new external address is not used, if the spec sets that.
-    pub(crate) external_delay: Option<jiff::SignedDuration>,
-    /// The request to announce hostnames.
-    pub(crate) hostnames: Option<crate::api::discovery::request::Request>,
-    /// How the group is to be encrypted; none for one that has nothing to do with TLS.
-    pub encryption: Option<Wish>,
-    /// The restore, standby or write fence that the spec asks for.
-    pub(crate) follow: crate::api::follow::Request,
-    /// Its place in a cluster, if it is a shard.
-    pub(crate) shard: Option<crate::api::shard::Shard>,
-    /// The Helm values that set the spec. Empty unless the group comes from the chart.
-    pub(crate) chart_values: String,
-    /// What the operator may change by itself, and what it has to offer.
-    pub(crate) maintenance: maintenance::Request,
-    /// The parts of the spec that probably do not do what the user meant.
-    pub(crate) warnings: Vec<String>,
-    /// The defaults that apply, for the status. The other fields already include them.
-    pub(crate) defaults: Option<crate::api::defaults::Fragment>,
-    /// What the group is doing. The first stage of a plan sets it.
-    pub(crate) activity: mode::Activity,
-}
-
-impl Requirements {
-    /// The quorum for a group of `size` Dukes. Those that are yet to come do not raise it above a majority.
-    #[must_use]
-    pub fn quorum_of(&self, size: u32) -> u32 {
-        let (majority, missing) = (size / 2 + 1, self.dukes.saturating_sub(size));
-        let wanted = self.quorum.unwrap_or(majority);
-        let most = wanted.saturating_sub(missing).max(majority);
-        wanted.min(most).clamp(1, size.max(1))
-    }
-}
 
 /// What to do, what to say, and what to keep in mind.
 #[derive(Clone, Debug, PartialEq)]
@@ -397,7 +294,11 @@ fn stages<E>(
     let mut steps = master::redirect::steps(now);
     steps.extend(writes.changes.slices);
     steps.extend(one_pod::delay_stop(now));
-    steps.extend(shard::label(now, memory).into_iter().chain(update.marks));
+    steps.extend(
+        shard::start::label(now, memory)
+            .into_iter()
+            .chain(update.marks),
+    );
     steps.extend(writes.changes.others.into_iter().chain(writes.surplus));
     steps.extend(external::steps(now));
     steps.extend(config.hostnames.steps(now));
@@ -491,8 +392,8 @@ fn render_input(
         published: credentials::binding::kept(now),
         next_passwords: config.rotation.next(),
         link: master.follow.link(now),
-        is_starting: shard::is_starting(now),
-        placeholder: shard::placeholder(now),
+        is_starting: topology::is_starting(now),
+        placeholder: shard::bootstrap::placeholder(now),
         announced: config.hostnames.announced.clone(),
         pod_services: config.hostnames.services.clone(),
     }
@@ -520,7 +421,7 @@ fn requeue(
     if steps.is_empty() && is_at_rest && !has_decided {
         LATER
     } else {
-        shard::pause(steps, SOON)
+        shard::join::pause(steps, SOON)
     }
 }
 
@@ -535,7 +436,7 @@ pub fn announce(
     memory: &mut Memory,
 ) -> Plan {
     let now = Situation::of(wanted, seen);
-    let recorded = situation::positive(seen.status.epoch);
+    let recorded = view::positive(seen.status.epoch);
     let mut steps = Vec::new();
     let is_managed = halt::unsupported_pods(wanted, seen).is_none();
     if is_managed && now.agreed.is_some_and(|agreed| agreed.epoch > recorded) {

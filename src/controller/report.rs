@@ -8,7 +8,10 @@ use tracing::{debug, info, warn};
 use super::{
     apply::{Error, Executor},
     memory::Unkept,
-    plan::{Plan, answer::OrderAnswer, step::Step},
+    plan::{
+        Plan,
+        step::{Step, answer::OrderAnswer},
+    },
 };
 use crate::{
     api::PipelineStatus,

@@ -30,15 +30,17 @@ use super::{
     observe::{Answer, Observation, observe_dukes},
     pass::{listen, served},
     plan::{
+        input::view::Situation,
         route::{self, Route},
-        situation::Situation,
     },
     report,
 };
-use crate::kubernetes::event::EventSink;
 use crate::{
     api::{Pipeline, label},
-    kubernetes::{cache::NamespacedName, error::is_conflict, ownership::Owner, write::Writer},
+    kubernetes::{
+        cache::NamespacedName, error::is_conflict, event::EventSink, ownership::Owner,
+        write::Writer,
+    },
     metrics::Metrics,
 };
 

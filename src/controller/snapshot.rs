@@ -10,7 +10,7 @@ use jiff::{SignedDuration, Timestamp};
 
 use super::{
     observe::{Cached, Questions},
-    plan::{Requirements, Settled},
+    plan::{Settled, input::Requirements},
 };
 use crate::{
     api::Pipeline,

@@ -10,7 +10,7 @@ use crate::{
     },
     controller::{
         defaults::{Holders, Subject},
-        plan::remedy::in_template,
+        plan::input::remedy::in_template,
     },
     kubernetes::store::Caches,
 };

@@ -25,7 +25,7 @@ use crate::{
     controller::{
         desired_state::{encryption::Known, hostnames},
         observe::{MainContainer, PodFacts},
-        plan::remedy::in_template,
+        plan::input::remedy::in_template,
         resolve::{Defaults, Resolved, resolve},
     },
     kubernetes::{request::Api, store::Caches},

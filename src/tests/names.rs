@@ -9,7 +9,7 @@ use std::{
 use regex::Regex;
 use serde_json::{Value, json};
 
-use crate::{api::crd, controller::plan::remedy::in_template, plugin};
+use crate::{api::crd, controller::plan::input::remedy::in_template, plugin};
 
 pub(crate) const PIPELINE: &str = "Pipeline";
 pub(crate) const SHARDED: &str = "ShardedPipeline";

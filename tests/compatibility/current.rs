@@ -13,7 +13,7 @@ use pipeline_operator::{
     },
     cli,
     controller::{
-        plan::{answer::OrderAnswer, status::figures::Figures},
+        plan::{status::figures::Figures, step::answer::OrderAnswer},
         report::event,
     },
     metrics::{Metrics, Outcome},
@@ -71,7 +71,7 @@ const LABELS: &[&str] = &[
 /// Reasons of events that are only literals in private code: their source file, and the reasons.
 const LITERALS: [(&str, &str); 2] = [
     (
-        "src/controller/plan/step/api.rs",
+        "src/controller/report/event.rs",
         "ExpandingVolume ResizedPod",
     ),
     (

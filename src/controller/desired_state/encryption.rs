@@ -25,7 +25,7 @@ use crate::{
 
 mod own;
 
-pub use crate::controller::plan::config::tls::{Offer, Wish};
+pub use crate::controller::plan::input::tls::{Offer, Wish};
 
 /// Of a certificate that a user brings it is said so many hours before that it expires.
 const WARNING_HOURS: i64 = 7 * 24;

@@ -7,7 +7,7 @@ use k8s_openapi::api::core::v1::Secret;
 
 use crate::{
     api::access::ClientAccess,
-    controller::plan::config::credentials::PasswordStatus,
+    controller::plan::input::credentials::PasswordStatus,
     render::{
         Known, Passwords,
         user::{access_in_force, password::Written},

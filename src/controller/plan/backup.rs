@@ -1,11 +1,13 @@
 //! Reports on backups and the archive, and starts the backups that cannot wait for the schedule. Pure.
 
-use jiff::SignedDuration;
-
 use self::{archive::Archive, jobs::Backups};
-use super::{mode::Activity, objects::Changes, situation::Situation, step::Step};
+use super::{
+    input::{mode::Activity, view::Situation},
+    objects::Changes,
+    step::Step,
+};
 use crate::{
-    api::{BackupStatus, ConditionType, Reason, Verdict, resolved::Resolved},
+    api::{BackupStatus, ConditionType, Reason, Verdict},
     controller::memory::Memory,
     kubernetes::kind::Kind,
 };
@@ -14,30 +16,6 @@ mod archive;
 mod jobs;
 mod lost_node;
 mod outdated;
-
-/// What plans need of `spec.backup`.
-#[derive(Clone, Debug, Default, Eq, PartialEq)]
-pub(crate) struct Request {
-    /// The store's location.
-    pub(crate) store: String,
-    pub(crate) is_suspended: bool,
-    /// The age that the newest backup reaches at most while the schedule is kept. A suspended schedule has none.
-    pub(crate) age_max: Option<SignedDuration>,
-    /// The archiver's interval, if there is an archive.
-    pub(crate) interval_seconds: Option<u16>,
-}
-
-impl Request {
-    pub(crate) fn of(resolved: &Resolved) -> Option<Self> {
-        let backup = resolved.backup.as_ref()?;
-        Some(Self {
-            store: backup.store.location(),
-            is_suspended: backup.suspend,
-            age_max: backup.age_max.filter(|_| !backup.suspend),
-            interval_seconds: backup.interval_seconds,
-        })
-    }
-}
 
 /// The decisions about backups.
 #[derive(Debug, Default)]

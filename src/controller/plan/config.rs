@@ -10,7 +10,10 @@ use self::{
     sizing::Sizing,
     synchronous::Synchronous,
 };
-use super::{mode::Change, situation::Situation, step::Step};
+use super::{
+    input::{mode::Change, view::Situation},
+    step::Step,
+};
 use crate::controller::memory::Memory;
 
 pub mod config_file;
@@ -20,7 +23,6 @@ pub mod rotation;
 pub mod settings;
 pub(crate) mod sizing;
 pub(crate) mod synchronous;
-pub(crate) mod tls;
 
 /// How the configuration differs from the spec.
 #[derive(Debug)]

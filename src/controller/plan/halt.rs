@@ -1,18 +1,16 @@
 //! The plan for a group that is only served as it is: its spec cannot be followed, or its Pipeline was deleted.
 
 use super::{
-    Kept, LATER, Plan, RenderSlices, Requirements, SOON, check,
-    config::{hostnames, settings},
+    Kept, Plan, RenderSlices, check,
+    config::{hostnames, rotation, settings},
+    input::{Requirements, mode::Halt, remedy, view::Situation},
     maintenance,
-    master::{self, membership, roles, seeding},
-    mode::Halt,
+    master::{self, data_loss, membership, roles, seeding, shard, switchover},
     objects::{self, external},
-    order,
     pods::disruption,
-    remedy, selection, shard,
-    situation::Situation,
     status::{self, figures::Figures},
-    step::Step,
+    step::{LATER, SOON, Step, answer::OrderAnswer},
+    update::selection,
 };
 use crate::{
     controller::{
@@ -36,7 +34,7 @@ pub fn halt(
     memory.admissions.forget_unused();
     let halted = selection::halted(wanted, seen);
     let now = Situation::of(&halted, seen);
-    shard::remember(&now, memory);
+    shard::join::remember(&now, memory);
     let unsupported = unsupported_pods(wanted, seen);
     let why = unsupported.as_deref().map_or(why, Halt::UnsupportedPods);
     let mut status = status::halted(&now, why, memory);
@@ -53,7 +51,7 @@ pub fn halt(
         status,
         figures: Some(Figures::of(&now)),
         requeue,
-        answers: order::refuse(&now, &why.refusal()),
+        answers: refuse(&now, &why.refusal()),
     }
 }
 
@@ -111,4 +109,14 @@ fn serve(now: &Situation<'_>, renderer: &impl RenderSlices, memory: &mut Memory)
     }
     steps.extend(renewals);
     steps
+}
+
+/// The answers to all orders of this moment while none is followed, for a reason that is a clause.
+fn refuse(now: &Situation<'_>, why: &str) -> Vec<OrderAnswer> {
+    let moved = now.seen.switchover.as_deref();
+    let accepted = now.seen.order.as_deref();
+    let moved = moved.map(|order| switchover::refusal(order, why));
+    let accepted = accepted.map(|order| data_loss::refusal(order, why));
+    let changed = rotation::refusal(now, why);
+    [moved, accepted, changed].into_iter().flatten().collect()
 }

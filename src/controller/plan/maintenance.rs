@@ -3,71 +3,19 @@
 //! It plans no step. It records a decision in the status, and the other stages act on that record in the next reconcile.
 //! A new leader therefore knows of every change that has begun.
 
-use std::sync::Arc;
-
-use jiff::SignedDuration;
-use kube::ResourceExt as _;
-
-use self::pacing::Turn;
 use super::{
-    Requirements,
-    mode::Activity,
+    input::{Requirements, mode::Activity, view::Situation},
     pods::{growth::Growth, storage::spelled},
-    situation::Situation,
 };
 use crate::{
     api::{
-        ConditionType, Pipeline, PipelineStatus, Reason, Verdict, condition, label,
-        maintenance::{MaintenanceSpec, MaintenanceStatus, growth::bytes, window::Window},
-        resolved::Resolved,
+        ConditionType, PipelineStatus, Reason, Verdict, condition, maintenance::MaintenanceStatus,
     },
-    controller::{observe::Observation, resolve::maintenance::patchable_image},
+    controller::observe::Observation,
 };
 
 pub(crate) mod pacing;
-pub(super) mod progress;
 mod update;
-
-/// What an operator has for groups with `autoUpdate`.
-#[derive(Clone, Debug, Default, Eq, PartialEq)]
-pub(crate) struct Offer {
-    /// Identifies the pod templates that it renders.
-    pub(crate) operator: String,
-    /// Server patch releases.
-    pub(crate) patches: Vec<String>,
-    /// How long an updated group must stay ready, and how long a new pod may fail to start.
-    pub(crate) settling: SignedDuration,
-}
-
-/// `spec.maintenance`, and what the reconcile has learnt from the fleet.
-#[derive(Clone, Debug, Default, Eq, PartialEq)]
-pub(crate) struct Request {
-    pub(crate) spec: Option<Box<MaintenanceSpec>>,
-    auto_update: bool,
-    window: Option<Box<Window>>,
-    /// The server image before any patch release, unless it is pinned.
-    patchable_image: Option<String>,
-    /// The memory limit that a new shard starts with, in bytes.
-    pub(crate) initial_memory: Option<u64>,
-    pub(crate) offer: Arc<Offer>,
-    /// The answer for the update in the stored status.
-    pub(crate) turn: Turn,
-}
-
-impl Request {
-    pub(crate) fn of(pipeline: &Pipeline, resolved: &Resolved) -> Self {
-        let spec = resolved.maintenance.as_deref();
-        let window = spec.and_then(|it| Window::of(it.window.as_ref()?).ok());
-        Self {
-            spec: resolved.maintenance.clone(),
-            auto_update: spec.is_some_and(|it| it.auto_update),
-            window: window.map(Box::new),
-            patchable_image: patchable_image(pipeline, resolved).map(str::to_owned),
-            initial_memory: bytes(pipeline.annotations().get(label::GROWN_MEMORY)),
-            ..Self::default()
-        }
-    }
-}
 
 /// A reason with its message.
 type Finding = (Reason, String);

@@ -4,7 +4,10 @@ use self::{
     data_loss::Order, follow::Follow, membership::Membership, seeding::Seeding,
     switchover::Switchover,
 };
-use super::{mode::Change, shard, situation::Situation, step::Step};
+use super::{
+    input::{mode::Change, view::Situation},
+    step::Step,
+};
 use crate::controller::memory::Memory;
 
 pub mod data_loss;
@@ -15,6 +18,7 @@ pub(super) mod redirect;
 pub mod roles;
 mod rollback;
 pub mod seeding;
+pub(crate) mod shard;
 pub mod switchover;
 
 /// The decisions about the master.
@@ -30,7 +34,7 @@ pub(super) struct Master<'a> {
 impl<'a> Master<'a> {
     pub(super) fn plan(now: &Situation<'a>, memory: &mut Memory) -> Self {
         let mut follow = Follow::of(now);
-        shard::remember(now, memory);
+        shard::join::remember(now, memory);
         if !now.may(Change::Master) {
             return Self::hibernating(now, follow, memory);
         }
@@ -39,7 +43,7 @@ impl<'a> Master<'a> {
         let seeding = follow.intercept(now, manual_failover::seed(now, memory, &order));
         Self {
             switchover,
-            seeding: shard::adapt(now, memory, seeding),
+            seeding: shard::bootstrap::adapt(now, memory, seeding),
             follow,
             order,
         }
@@ -64,7 +68,7 @@ impl<'a> Master<'a> {
     /// A bootstrap, or else the membership lists, which Dukes also need to recover their state from each other.
     pub(super) fn duke_steps(&self, now: &Situation<'_>) -> Vec<Step> {
         match &self.seeding {
-            Seeding::Steps(steps) => [shard::slot_steps(now), steps.clone()].concat(),
+            Seeding::Steps(steps) => [shard::join::slot_steps(now), steps.clone()].concat(),
             Seeding::NotNeeded | Seeding::Waiting(_) | Seeding::Undecided(_) => lists(now),
         }
     }
@@ -84,5 +88,5 @@ impl<'a> Master<'a> {
 pub(super) fn lists(now: &Situation<'_>) -> Vec<Step> {
     let membership = Membership::of(now).filter(|_| now.may(Change::Membership));
     let lists = membership.map(|it| it.steps(now)).unwrap_or_default();
-    [shard::slot_steps(now), lists, shard::steps(now)].concat()
+    [shard::join::slot_steps(now), lists, shard::join::steps(now)].concat()
 }

@@ -7,7 +7,7 @@
 use std::{collections::BTreeSet, time::Instant};
 
 use super::{
-    Requirements,
+    input::Requirements,
     step::{
         Action, ApiRequest, Cause, Step,
         api::{GROW_CLAIM, RESIZE_POD},

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use super::{
     RenderSlices, halt,
+    input::view::{Situation, positive},
     master::{redirect, roles},
-    situation::{Situation, positive},
     status,
     step::{Action, ApiRequest, Step},
 };

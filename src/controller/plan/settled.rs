@@ -11,12 +11,11 @@ use k8s_openapi::api::{
 };
 
 use super::{
-    RenderInput, Requirements,
+    RenderInput,
     config::synchronous::has_gate_port,
-    maintenance::progress::renews_templates,
+    input::{Requirements, view::Situation},
     objects::writes::{NoWrites, Writes},
-    pods::growth::size::Size,
-    situation::Situation,
+    pods::{growth::size::Size, progress::renews_templates},
 };
 use crate::{
     api::label,

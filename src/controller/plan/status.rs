@@ -19,22 +19,24 @@ use super::{
         sizing::Sizing,
         synchronous::Synchronous,
     },
+    input::{
+        mode::{Activity, Halt},
+        view::Situation,
+    },
     master::{
         data_loss::{self, Order},
         follow::Follow,
         membership::crowd::has_room,
         roles,
         seeding::{self, Seeding, record},
+        shard::start,
         switchover::Switchover,
     },
-    mode::{Activity, Halt},
     objects::{Troubles, external},
     pods::{
         roll::{self, Roll},
         storage,
     },
-    shard,
-    situation::Situation,
 };
 use crate::{
     api::{
@@ -57,6 +59,7 @@ pub mod phase;
 mod pods;
 mod replicas;
 mod resources;
+mod shard;
 pub mod spread;
 mod sync;
 mod synchronous;
@@ -118,6 +121,7 @@ pub fn status(now: &Situation<'_>, decisions: &Decisions<'_>, memory: &Memory) -
     shard::show(&mut status, now);
     let mut findings = resources::findings(now, decisions.sizing, memory);
     findings.extend(shard::findings(now));
+    findings.extend(start::finding(now));
     let mut warnings = now.wanted.warnings.clone();
     if now.seen.status.defaults.is_none() && memory.unkept.iter().any(|it| it.lacks_defaults()) {
         warnings.push(OLD_CRD.to_owned());

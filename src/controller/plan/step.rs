@@ -1,6 +1,6 @@
 //! The steps a plan is made of: each is one request, with the reason for it. Pure data.
 
-use std::net::SocketAddr;
+use std::{net::SocketAddr, time::Duration};
 
 pub(crate) use self::{
     api::{ApiRequest, Removal, Target},
@@ -9,9 +9,17 @@ pub(crate) use self::{
 };
 use crate::{controller::observe::PodFacts, kubernetes::kind::Object};
 
+pub mod answer;
 pub(crate) mod api;
 mod duke;
 mod server;
+
+/// How soon to look again while something is under way.
+pub(super) const SOON: Duration = Duration::from_millis(400);
+
+/// How soon to look again when all is well, or waits for a person: servers are asked then, never the
+/// API server.
+pub(crate) const LATER: Duration = Duration::from_secs(5);
 
 /// One request, by its recipient.
 #[derive(Clone, Debug, PartialEq)]

@@ -2,26 +2,24 @@
 
 use std::fmt;
 
+use self::selection::Selection;
 use super::{
     config::Config,
-    maintenance::progress,
+    input::{mode::Change, view::Situation},
     master::{
         Master,
         membership::{self, respread::respread},
         seeding::Seeding,
         switchover,
     },
-    mode::Change,
     objects::{foreign_mount, writes::Writes},
     pods::{
         hibernation::Hibernation,
-        resize,
+        progress, resize,
         roll::{self, Roll, Supervised},
         scale, storage,
         successor::{self, Hold},
     },
-    selection::Selection,
-    situation::Situation,
     step::{Action, ApiRequest, Step},
 };
 use crate::{
@@ -33,6 +31,8 @@ use crate::{
         kind::{Kind, ObjectId},
     },
 };
+
+pub(super) mod selection;
 
 /// Why the rolling update's next step has to wait.
 #[derive(Debug)]

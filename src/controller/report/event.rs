@@ -11,9 +11,8 @@ use crate::{
         ConditionType, Phase, PipelineStatus, Reason, condition::Role, label,
         reason::Event as Raised,
     },
-    controller::plan::{
-        answer::OrderAnswer,
-        step::{Action, ApiRequest, Cause, DukeCommand, ServerCommand, Step},
+    controller::plan::step::{
+        Action, ApiRequest, Cause, DukeCommand, ServerCommand, Step, answer::OrderAnswer,
     },
     render::hash,
 };

@@ -18,7 +18,7 @@ use crate::{
         shard_backup::ShardedRestore,
         sharded::{MigrationStep, Resharding, ShardedPipelineStatus, StepStage},
     },
-    controller::plan::remedy::{Growable, in_template},
+    controller::plan::input::remedy::{Growable, in_template},
     sharded::{
         backup, external,
         observation::{Observation, Question, current, is_acknowledged, is_in_sync},

@@ -15,7 +15,7 @@ use crate::{
         follow::AWAITS_FENCE,
         sharded::{ShardedPipelineStatus, ShardedStandby},
     },
-    controller::plan::remedy::in_template,
+    controller::plan::input::remedy::in_template,
     sharded::observation::{Observation, current},
 };
 

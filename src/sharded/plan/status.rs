@@ -19,7 +19,7 @@ use crate::{
         sharded::ShardedPipelineStatus,
     },
     controller::{
-        plan::{config::credentials::refused, remedy::in_values},
+        plan::{config::credentials::refused, input::remedy::in_values},
         resolve::warning,
     },
     sharded::{

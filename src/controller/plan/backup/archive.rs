@@ -3,10 +3,14 @@
 use jiff::{SignedDuration, Timestamp};
 use pipeline_mover_api::{Cause, Failure, STATUS_PORT, archive::Status, fork};
 
-use super::{Request, verdict};
+use super::verdict;
 use crate::{
     api::{BackupStatus, ConditionType, Reason, Verdict, condition, mover::Task},
-    controller::{memory::Memory, observe::mover::MoverPod, plan::situation::Situation},
+    controller::{
+        memory::Memory,
+        observe::mover::MoverPod,
+        plan::input::{backup::Request, view::Situation},
+    },
 };
 
 /// How far the archive may lag beyond its interval. It covers a failover.

@@ -8,7 +8,7 @@ use pipeline_mover_api::{
     fork,
 };
 
-use super::{Request, archive::Archive, verdict};
+use super::{archive::Archive, verdict};
 use crate::{
     api::{BackupStatus, ConditionType, Reason, StoredBackup, Verdict, label, mover::Task},
     controller::{
@@ -19,8 +19,8 @@ use crate::{
             mover::MoverPod,
         },
         plan::{
+            input::{backup::Request, view::Situation},
             objects::Changes,
-            situation::Situation,
             step::{Action, ApiRequest, Step},
         },
     },

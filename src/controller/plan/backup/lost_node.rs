@@ -11,8 +11,7 @@ use crate::{
         memory::Memory,
         observe::{Answer, Hindrance, mover::MoverPod},
         plan::{
-            mode::Change,
-            situation::Situation,
+            input::{mode::Change, view::Situation},
             step::{Action, Removal, Step},
         },
     },

@@ -4,7 +4,7 @@ use pipeline_mover_api::fork;
 
 use crate::{
     api::{ConditionType, Reason, Verdict},
-    controller::plan::situation::Situation,
+    controller::plan::input::view::Situation,
 };
 
 /// The verdict on `Restored`, given those on `BackedUp` and `Archiving`. `None` leaves the condition as it is.

@@ -21,7 +21,7 @@ use crate::{
     api::{Reason, directive::value::OURS},
     controller::{
         observe::{DataPod, MainContainer},
-        plan::situation::Situation,
+        plan::input::view::Situation,
     },
     kubernetes::kind::{Kind, ObjectId},
     redis_client::node::{NodeReport, WriteLog},
@@ -29,15 +29,6 @@ use crate::{
         Candidate, DISKLESS_LOAD, Files, NO_COMPRESSION, name_of, speaks_tls, told_name, with_tls,
     },
 };
-
-/// The file as the spec wants it.
-#[derive(Clone, Debug, Default, Eq, PartialEq)]
-pub struct ConfigFile {
-    /// The text.
-    pub text: String,
-    /// The names of the custom directives in it that running servers take.
-    pub live: String,
-}
 
 /// The files as they stand.
 #[must_use]

@@ -11,9 +11,8 @@ use crate::{
     api::{ConditionStatus, ConditionType, Reason, Verdict},
     controller::{
         observe::Answer,
-        plan::{situation::Situation, step::Step},
+        plan::{input::view::Situation, step::Step},
     },
-    render::Passwords,
 };
 
 pub mod application;
@@ -21,30 +20,6 @@ pub(crate) mod binding;
 pub mod client;
 pub(crate) mod refused;
 pub mod secret;
-
-/// What is known of the passwords.
-#[derive(Clone, Debug, Eq, PartialEq)]
-pub struct PasswordStatus {
-    /// Whether there are any: in the Secret, or in mind since it was there.
-    pub is_known: bool,
-    /// Keys of the Secret that somebody has changed, and that are put back.
-    pub changed: Vec<&'static str>,
-    /// Keys of the Secret that somebody has changed, and of which nobody knows the former value.
-    pub doubtful: Vec<&'static str>,
-    /// Those in force, and how far their change is.
-    pub in_force: Passwords,
-}
-
-impl Default for PasswordStatus {
-    fn default() -> Self {
-        Self {
-            is_known: true,
-            changed: Vec::new(),
-            doubtful: Vec::new(),
-            in_force: Passwords::default(),
-        }
-    }
-}
 
 /// What to tell servers about those who may log in; `users` is what was decided about applications.
 #[must_use]

@@ -23,8 +23,7 @@ use crate::{
         label,
     },
     controller::plan::{
-        mode::Change,
-        situation::Situation,
+        input::{mode::Change, view::Situation},
         step::{Action, DukeCommand, Step},
     },
     render::{

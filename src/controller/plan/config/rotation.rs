@@ -20,9 +20,8 @@ use crate::{
     controller::{
         observe::{Answer, DataPod, DukePod, PodFacts},
         plan::{
-            answer::OrderAnswer,
-            situation::Situation,
-            step::{Action, ServerCommand, Step},
+            input::view::Situation,
+            step::{Action, ServerCommand, Step, answer::OrderAnswer},
         },
     },
     redis_client::node::{MASTER_PASSWORD, NodeReport},

@@ -15,7 +15,7 @@ use crate::{
         memory::{Attempt, Memory, Setting},
         observe::DataPod,
         plan::{
-            situation::Situation,
+            input::view::Situation,
             step::{Action, DukeCommand, ServerCommand, Step},
         },
     },

@@ -7,11 +7,9 @@ use std::{collections::BTreeSet, time::Duration};
 
 use pipeline_mover_api::RdbFormat;
 
-pub(crate) use self::request::{DERIVED, Request};
 use self::{
-    budget::{BUFFER_DEFAULT, Budget, MIB},
+    budget::{BUFFER_DEFAULT, Budget},
     clients::ClientLimits,
-    request::{BACKLOG, BUFFERS, MAX_MEMORY, SYNC_DELAY, is_replica_class},
 };
 use super::{config_file, settings, synchronous};
 use crate::{
@@ -20,8 +18,13 @@ use crate::{
         memory::Memory,
         observe::{DataPod, incident::Incident},
         plan::{
-            Requirements, remedy,
-            situation::{Situation, positive},
+            input::{
+                Requirements, remedy,
+                sizing::{
+                    BACKLOG, BUFFERS, MAX_MEMORY, MIB, Request, SYNC_DELAY, is_replica_class,
+                },
+                view::{Situation, positive},
+            },
             step::Step,
         },
     },
@@ -30,7 +33,6 @@ use crate::{
 
 mod budget;
 mod clients;
-mod request;
 
 /// Marks the configuration of a group whose memory the operator sizes. A group that ran under a limit without this line may
 /// hold more than the derived `maxmemory`, and is left alone until its spec has the `memory` section.

@@ -18,8 +18,7 @@ use crate::{
         memory::Memory,
         observe::{Answer, DataPod},
         plan::{
-            mode::Change,
-            situation::Situation,
+            input::{mode::Change, view::Situation},
             step::{Action, DukeCommand, Step},
         },
     },

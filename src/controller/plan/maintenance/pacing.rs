@@ -6,21 +6,10 @@
 
 use kube::ResourceExt as _;
 
-use crate::api::{ConditionType, Pipeline, condition, maintenance::UpdateStage};
-
-/// The answer to a group whose update is waiting.
-#[derive(Clone, Debug, Default, Eq, PartialEq)]
-pub(crate) enum Turn {
-    #[default]
-    Wait,
-    Granted,
-    /// The limit is 0.
-    Disabled,
-    /// A shard of the same cluster is not ready, or is moving slots.
-    ClusterBusy,
-    /// A target of the update has failed in this group.
-    Stopped(String),
-}
+use crate::{
+    api::{ConditionType, Pipeline, condition, maintenance::UpdateStage},
+    controller::plan::input::maintenance::Turn,
+};
 
 /// What pacing needs to know of one Pipeline.
 #[derive(Clone, Debug)]

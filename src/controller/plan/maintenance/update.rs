@@ -6,15 +6,19 @@
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
-use super::{Finding, Request, pacing::Turn, progress};
+use super::Finding;
 use crate::{
     api::{
         ConditionType, MasterUpdateStrategy, PipelineStatus, Reason, condition,
         maintenance::{AutomaticUpdate, MaintenanceStatus, UpdateStage, patch},
     },
     controller::plan::{
-        mode::{Activity, Change},
-        situation::Situation,
+        input::{
+            maintenance::{Request, Turn},
+            mode::{Activity, Change},
+            view::Situation,
+        },
+        pods::progress,
     },
 };
 

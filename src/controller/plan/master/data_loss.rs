@@ -17,7 +17,7 @@ use crate::{
     api::{ConditionStatus, ConditionType, Reason, Verdict, label},
     controller::{
         observe::DataPod,
-        plan::{answer::OrderAnswer, one_pod, situation::Situation},
+        plan::{input::view::Situation, pods::one_pod, step::answer::OrderAnswer},
     },
     redis_client::node::{LastSave, Unwritten},
 };

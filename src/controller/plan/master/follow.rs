@@ -37,12 +37,9 @@ use crate::{
     controller::{
         observe::DataPod,
         plan::{
-            LATER, SOON,
-            answer::OrderAnswer,
-            mode::Change,
-            shard,
-            situation::Situation,
-            step::{Action, ServerCommand, Step},
+            input::{mode::Change, view::Situation},
+            master::shard::bootstrap,
+            step::{Action, LATER, SOON, ServerCommand, Step, answer::OrderAnswer},
         },
     },
     redis_client::node::{NOWHERE, NodeReport, Role},
@@ -402,7 +399,7 @@ fn promoting() -> Finding {
 /// Points every server at the mover's Service, whose address outlasts the mover's pods.
 fn attach(now: &Situation<'_>) -> Vec<Step> {
     if now.wanted.shard.is_some() {
-        return shard::restarts(now);
+        return bootstrap::restarts(now);
     }
     let step = |(pod, report): (&DataPod, &NodeReport)| {
         let uses_tls = report

@@ -9,7 +9,7 @@ use crate::{
     controller::{
         memory::Memory,
         plan::{
-            situation::Situation,
+            input::view::Situation,
             step::{Action, ServerCommand},
         },
     },

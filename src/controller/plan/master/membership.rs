@@ -15,7 +15,7 @@ use crate::{
     controller::{
         observe::DukePod,
         plan::{
-            situation::{Situation, majority},
+            input::view::{Situation, majority},
             step::{Action, DukeCommand, Step},
         },
     },

@@ -12,7 +12,7 @@ use kube::ResourceExt as _;
 use super::roles;
 use crate::{
     controller::plan::{
-        situation::{Situation, positive},
+        input::view::{Situation, positive},
         step::{ApiRequest, Step, Target},
     },
     render::service::slice::provisional,

@@ -17,8 +17,7 @@ use crate::{
     controller::{
         observe::{Answer, DataPod, DukePod, MainContainer, PodFacts},
         plan::{
-            shard,
-            situation::Situation,
+            input::{topology, view::Situation},
             step::{Action, ApiRequest, Step},
         },
     },
@@ -120,7 +119,7 @@ pub fn endpoints(now: &Situation<'_>) -> Endpoints {
     // A server that was started anew at the master's address takes no writes and has no data yet.
     let master = master_pod(now)
         .filter(|pod| !is_restarted(now, pod) && is_passed_over(now, &pod.facts))
-        .filter(|pod| pod.facts.terminating || !shard::is_starting(now))
+        .filter(|pod| pod.facts.terminating || !topology::is_starting(now))
         .and_then(|pod| endpoint(&pod.facts))
         .map(|it| Endpoint { ready: true, ..it });
     let ignores_probes = publishes_unready_dukes(now);

@@ -7,7 +7,7 @@ use crate::{
     api::DataNode,
     controller::{
         observe::{Answer, DataPod, LineageEnd, runs::was_in_sync},
-        plan::situation::Situation,
+        plan::input::view::Situation,
     },
     redis_client::{
         Error,

@@ -28,8 +28,8 @@ use crate::{
         memory::Memory,
         observe::{DataPod, Observation},
         plan::{
-            one_pod,
-            situation::{self, Situation, positive},
+            input::view::{self, Situation, positive},
+            pods::one_pod,
             step::{Action, ApiRequest, Cause, DukeCommand, ServerCommand, Step},
         },
     },
@@ -88,7 +88,7 @@ pub fn seed(now: &Situation<'_>, memory: &mut Memory, order: &Order<'_>) -> Seed
         .filter(|(pod, _)| !pod.facts.terminating)
         .count();
     // Of the Dukes there are to be: those of before may be gone.
-    let majority = situation::majority(now.wanted.dukes).min(now.majority());
+    let majority = view::majority(now.wanted.dukes).min(now.majority());
     if answering < majority {
         return Seeding::Waiting(format!(
             "{answering} of the required {majority} Dukes respond"
@@ -188,7 +188,7 @@ fn has_new_dukes(now: &Situation<'_>) -> bool {
     now.wanted.dukes > 0
         && now.master_answers()
         && now.silent().next().is_none()
-        && new.count() >= situation::majority(now.wanted.dukes)
+        && new.count() >= view::majority(now.wanted.dukes)
 }
 
 /// Whether the Dukes cannot make a master, miss witnesses of which only disks can tell, or guard data that the spec gives up.

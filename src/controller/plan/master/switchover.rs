@@ -18,7 +18,7 @@ use crate::{
     controller::{
         memory::{Memory, SwitchoverOrder},
         plan::{
-            answer::OrderAnswer,
+            input::view::Situation,
             pods::{
                 disruption::may_take_over,
                 roll::{
@@ -26,8 +26,7 @@ use crate::{
                     hand_over::{FAILOVER_PAUSE, hand_over, request},
                 },
             },
-            situation::Situation,
-            step::{Action, ApiRequest, Step},
+            step::{Action, ApiRequest, Step, answer::OrderAnswer},
         },
     },
 };

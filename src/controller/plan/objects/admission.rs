@@ -10,11 +10,15 @@ use crate::{
     controller::{
         memory::Memory,
         plan::{
-            maintenance::progress,
+            input::{
+                mode::{Change, workloads},
+                view::Situation,
+            },
             master::membership,
-            mode::{Change, workloads},
-            pods::successor::{self, Hold},
-            situation::Situation,
+            pods::{
+                progress,
+                successor::{self, Hold},
+            },
             step::Step,
         },
     },

@@ -12,8 +12,7 @@ use crate::{
     certificate::{self, Fault, Purpose},
     controller::plan::{
         config::{hostnames::delay::delayed, settings::encryption},
-        mode::Change,
-        situation::Situation,
+        input::{mode::Change, view::Situation},
         step::{Action, DukeCommand, Step},
     },
     kubernetes::kind::{Kind, ObjectId},

@@ -8,9 +8,9 @@ use std::time::Duration;
 use crate::{
     controller::{
         memory::Memory,
-        plan::{
+        plan::input::{
             mode::{Change, workloads},
-            situation::Situation,
+            view::Situation,
         },
     },
     kubernetes::kind::ObjectId,

@@ -19,8 +19,8 @@ use crate::{
         observe::{DataPod, PodFacts},
         plan::{
             config::{rotation, settings::encryption},
+            input::view::Situation,
             master::follow::standby,
-            situation::Situation,
             step::{Action, ApiRequest, Step},
         },
     },

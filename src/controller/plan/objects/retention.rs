@@ -7,7 +7,7 @@ use k8s_openapi::{api::core::v1::Secret, apimachinery::pkg::apis::meta::v1::Owne
 use kube::ResourceExt as _;
 
 use crate::{
-    api::label, controller::plan::situation::Situation, kubernetes::kind::Object, render::hash,
+    api::label, controller::plan::input::view::Situation, kubernetes::kind::Object, render::hash,
 };
 
 /// Adds the PVCs to the owners of those Secrets among the rendered objects.

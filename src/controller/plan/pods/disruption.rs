@@ -19,8 +19,8 @@ use crate::{
         observe::{DataPod, Hindrance, MainContainer, one_pod::Host},
         plan::{
             config::config_file,
-            shard,
-            situation::{Situation, current_revision},
+            input::view::{Situation, current_revision},
+            pods::shard,
             step::Removal,
         },
     },

@@ -5,7 +5,7 @@
 use std::net::SocketAddr;
 
 use crate::{
-    controller::{observe::DataPod, plan::situation::Situation},
+    controller::{observe::DataPod, plan::input::view::Situation},
     redis_client::node::{NodeReport, Role},
 };
 

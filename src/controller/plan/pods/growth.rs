@@ -7,7 +7,7 @@ use crate::{
     api::{ConditionType, Reason, maintenance::growth::GrowTo},
     controller::{
         memory::Memory,
-        plan::{situation::Situation, step::Step},
+        plan::{input::view::Situation, step::Step},
     },
 };
 

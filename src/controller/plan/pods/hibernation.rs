@@ -9,7 +9,7 @@ use crate::{
     controller::{
         observe::DataPod,
         plan::{
-            situation::Situation,
+            input::view::Situation,
             step::{Action, Step},
         },
     },

@@ -20,7 +20,7 @@ use crate::{
         memory::Memory,
         observe::{DataPod, MainContainer, ResizeFacts},
         plan::{
-            situation::{Situation, current_revision},
+            input::view::{Situation, current_revision},
             step::{ApiRequest, Step, Target},
         },
     },

@@ -9,7 +9,7 @@ use crate::{
     controller::{
         observe::{ClaimFacts, DataPod},
         plan::{
-            situation::Situation,
+            input::view::Situation,
             step::{ApiRequest, Step, Target},
         },
     },

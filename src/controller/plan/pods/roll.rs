@@ -20,10 +20,11 @@ use crate::{
         memory::Memory,
         observe::{DataPod, MainContainer},
         plan::{
-            maintenance::progress,
-            mode::Change,
-            shard,
-            situation::{Situation, current_revision},
+            input::{
+                mode::Change,
+                view::{Situation, current_revision},
+            },
+            pods::{progress, shard},
             step::{Action, ApiRequest, Step, Target},
         },
     },

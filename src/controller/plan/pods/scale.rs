@@ -12,7 +12,7 @@ use super::{
     storage,
 };
 use crate::controller::plan::{
-    situation::Situation,
+    input::view::Situation,
     step::{Action, Removal, Step},
 };
 

@@ -8,7 +8,7 @@ use crate::{
     controller::{
         observe::{ClaimFacts, DataPod},
         plan::{
-            situation::Situation,
+            input::view::Situation,
             step::{ApiRequest, Step, Target},
         },
     },

@@ -18,7 +18,7 @@ use crate::{
         memory::Memory,
         observe::DataPod,
         plan::{
-            situation::{Situation, current_revision},
+            input::view::{Situation, current_revision},
             step::{ApiRequest, Step, Target},
         },
     },

@@ -5,7 +5,7 @@ use crate::{
         ConditionStatus, ConditionType, FollowStage, PipelineStatus, Reason, Verdict,
         condition::{self, Kinds, Role, Rule},
     },
-    controller::plan::{mode::Activity, situation::Situation},
+    controller::plan::input::{mode::Activity, view::Situation},
 };
 
 /// `status` already has this plan's other fields.

@@ -7,7 +7,11 @@ use crate::{
     controller::{
         memory::Memory,
         observe::{DataPod, incident::Incident},
-        plan::{config::sizing::mebibytes, pods::storage, remedy, situation::Situation},
+        plan::{
+            config::sizing::mebibytes,
+            input::{remedy, view::Situation},
+            pods::storage,
+        },
     },
 };
 

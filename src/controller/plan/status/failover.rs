@@ -17,7 +17,7 @@ use crate::{
     controller::{
         memory::Memory,
         observe::{DataPod, MainContainer},
-        plan::situation::Situation,
+        plan::input::view::Situation,
     },
     redis_client::duke::DukeReport,
 };

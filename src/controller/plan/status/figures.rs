@@ -5,7 +5,7 @@ use pipeline_mover_api::{archive, link};
 
 use crate::{
     api::mover::Task,
-    controller::plan::{mode::Activity, situation::Situation},
+    controller::plan::input::{mode::Activity, view::Situation},
     render::tls::Bundle,
 };
 

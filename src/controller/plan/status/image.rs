@@ -3,7 +3,7 @@
 use super::resources::of_finding;
 use crate::{
     api::{ConditionType, Reason, Verdict, image::support_warning},
-    controller::plan::situation::Situation,
+    controller::plan::input::view::Situation,
 };
 
 /// The verdict. Without a master's report the former one stands.

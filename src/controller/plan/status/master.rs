@@ -6,11 +6,11 @@ use crate::{
     controller::{
         memory::Memory,
         plan::{
+            input::view::Situation,
             master::{
                 manual_failover, roles,
                 seeding::{self, Seeding},
             },
-            situation::Situation,
         },
     },
     redis_client::node::Role,

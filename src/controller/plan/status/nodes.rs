@@ -4,7 +4,7 @@ use crate::{
     api::{Node, PipelineStatus, label},
     controller::{
         observe::{DataPod, PodFacts},
-        plan::situation::Situation,
+        plan::input::view::Situation,
     },
     redis_client::node::{NodeReport, Role},
 };

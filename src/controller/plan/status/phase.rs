@@ -6,9 +6,9 @@ use crate::{
         ConditionStatus, ConditionType, Phase, PipelineStatus, Reason, Verdict, condition::Role,
         reason::Ends,
     },
-    controller::plan::{
+    controller::plan::input::{
         mode::{Activity, Halt},
-        situation::Situation,
+        view::Situation,
     },
 };
 

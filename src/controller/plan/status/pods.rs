@@ -12,7 +12,11 @@ use crate::{
     controller::{
         memory::Memory,
         observe::{Hindrance, MainContainer, PodFacts},
-        plan::{master::membership, one_pod, pods::roll::Roll, situation::Situation},
+        plan::{
+            input::view::Situation,
+            master::membership,
+            pods::{one_pod, roll::Roll},
+        },
     },
     kubernetes::kind::Kind,
 };

@@ -5,7 +5,7 @@ use crate::{
     api::{ConditionType, Reason, Verdict},
     controller::{
         observe::DataPod,
-        plan::{one_pod, situation::Situation},
+        plan::{input::view::Situation, pods::one_pod},
     },
     redis_client::node::Role,
 };

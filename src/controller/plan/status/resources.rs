@@ -10,8 +10,7 @@ use crate::{
         observe::{Answer, DataPod, incident::Incident},
         plan::{
             config::sizing::{Sizing, mebibytes},
-            remedy,
-            situation::Situation,
+            input::{remedy, view::Situation},
         },
     },
 };

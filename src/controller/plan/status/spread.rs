@@ -6,12 +6,14 @@
 
 use std::collections::BTreeSet;
 
-use crate::controller::plan::master::membership::crowd::Crowd;
 use crate::{
     api::{ConditionStatus, ConditionType, Reason, Verdict},
     controller::{
         observe::PodFacts,
-        plan::situation::{Situation, majority},
+        plan::{
+            input::view::{Situation, majority},
+            master::membership::crowd::Crowd,
+        },
     },
 };
 

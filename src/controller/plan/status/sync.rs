@@ -8,7 +8,10 @@ use crate::{
     controller::{
         memory::Memory,
         observe::{DataPod, incident::Incident},
-        plan::{pods::divergence::lacks_writes, remedy, situation::Situation},
+        plan::{
+            input::{remedy, view::Situation},
+            pods::divergence::lacks_writes,
+        },
     },
     redis_client::node::Role,
 };

@@ -10,8 +10,7 @@ use crate::{
     },
     controller::plan::{
         config::synchronous::{Synchronous, Wait, is_announced},
-        mode::Activity,
-        situation::Situation,
+        input::{mode::Activity, view::Situation},
     },
 };
 

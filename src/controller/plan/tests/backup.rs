@@ -16,9 +16,8 @@ use crate::{
             mover::MoverPod,
         },
         plan::{
-            LATER,
-            backup::Request,
-            step::{Action, ApiRequest, Removal},
+            input::backup::Request,
+            step::{Action, ApiRequest, LATER, Removal},
         },
         report::event,
         resolve::{Defaults, resolve},

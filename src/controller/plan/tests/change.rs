@@ -9,8 +9,8 @@ use crate::controller::{
     memory::{AcceptedMove, Attempt, Setting},
     observe::{Hindrance, Phase},
     plan::{
+        input::view::Situation,
         pods::{disruption::may_be_evicted, roll::hand_over, scale},
-        situation::Situation,
         step::{Action, ApiRequest, Removal},
     },
 };

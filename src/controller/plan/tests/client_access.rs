@@ -12,7 +12,7 @@ use crate::{
     controller::{
         client_access::Decision,
         memory::Memory,
-        plan::{config::credentials::client::is_master_silent, situation::Situation},
+        plan::{config::credentials::client::is_master_silent, input::view::Situation},
         report::event,
     },
     render::client,

@@ -8,12 +8,9 @@ use crate::{
         memory::{Attempt, Setting},
         observe::{Answer, Phase},
         plan::{
-            config::{
-                config_file::{ConfigFile, decide},
-                settings::Settings,
-            },
+            config::{config_file::decide, settings::Settings},
+            input::{config::ConfigFile, view::Situation},
             pods::disruption::may_be_evicted,
-            situation::Situation,
         },
     },
     redis_client::node::{NodeReport, WriteLog},

@@ -9,11 +9,11 @@ use crate::{
     api::{ClientAuth, ConditionType, Phase, Reason},
     certificate::Certificate,
     controller::plan::{
-        config::{
-            settings::encryption,
+        config::settings::encryption,
+        input::{
             tls::{Offer, Wish},
+            view::Situation,
         },
-        situation::Situation,
         step::{Action, DukeCommand, ServerCommand},
     },
     kubernetes::kind::{Kind, Object, ObjectId},

@@ -7,8 +7,8 @@ use crate::{
     controller::{
         observe::{ClaimFacts, MainContainer},
         plan::{
+            input::view::Situation,
             pods::disruption::{may_be_evicted, may_lose, removal},
-            situation::Situation,
             step::Removal,
         },
     },

@@ -19,11 +19,11 @@ use crate::{
     controller::{
         observe::Answer,
         plan::{
-            config::{
-                hostnames::Hostnames,
+            config::hostnames::Hostnames,
+            input::{
                 tls::{Offer, Wish},
+                view::Situation,
             },
-            situation::Situation,
         },
     },
     kubernetes::{decode::Decode as _, kind::Object},

@@ -6,7 +6,7 @@ use super::scene::{Scene, blank, data_pod, duke, duke_pod, follower, member, nod
 use crate::{
     controller::{
         observe::Phase,
-        plan::{master::membership::dukes_now, situation::Situation},
+        plan::{input::view::Situation, master::membership::dukes_now},
     },
     redis_client::duke::DukeReport,
 };

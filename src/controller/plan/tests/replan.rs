@@ -8,7 +8,7 @@ use crate::{
     controller::{
         memory::Memory,
         observe::Observation,
-        plan::{Plan, Render, Requirements, Settled, plan_objects, replan, stages},
+        plan::{Plan, Render, Settled, input::Requirements, plan_objects, replan, stages},
     },
     redis_client::node::{NodeReport, Unwritten},
 };

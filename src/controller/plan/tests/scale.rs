@@ -6,11 +6,10 @@ use crate::{
     controller::{
         observe::{ClaimFacts, Hindrance, MainContainer, VolumeFacts},
         plan::{
-            SOON,
             config::{config_file, settings::Settings},
+            input::view::Situation,
             pods::scale,
-            situation::Situation,
-            step::{Action, DukeCommand},
+            step::{Action, DukeCommand, SOON},
         },
     },
     redis_client::node::NodeReport,

@@ -21,11 +21,11 @@ use crate::{
         memory::Memory,
         observe::{Answer, DataPod, DukePod, MainContainer, Observation, Phase, peer::Peers},
         plan::{
-            Halt, Kept, Plan, Render, RenderInput, RenderSlices, Requirements,
-            config::{config_file::ConfigFile, credentials::PasswordStatus},
-            halt,
+            Halt, Kept, Plan, Render, RenderInput, RenderSlices, halt,
+            input::{
+                Requirements, config::ConfigFile, credentials::PasswordStatus, mode::Activity,
+            },
             master::roles::Endpoints,
-            mode::Activity,
             step::{Action, ApiRequest},
             tests::replan::plan,
         },
@@ -154,7 +154,7 @@ impl Scene {
     pub(super) fn fresh(data: u16, dukes: u32) -> Self {
         let wanted = Requirements {
             names: Names::new("tea"),
-            maintenance: crate::controller::plan::maintenance::Request::default(),
+            maintenance: crate::controller::plan::input::maintenance::Request::default(),
             warnings: Vec::new(),
             defaults: None,
             data,

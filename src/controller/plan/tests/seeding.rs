@@ -11,7 +11,7 @@ use crate::{
         observe::{Answer, MainContainer},
         plan::{
             Plan,
-            situation::Situation,
+            input::view::Situation,
             step::{Action, ApiRequest, ServerCommand},
         },
     },

@@ -14,9 +14,9 @@ use crate::{
             peer::{Peer, PeerServer, Survey},
         },
         plan::{
+            input::view::Situation,
+            master::shard::join::survey,
             pods::disruption::may_be_evicted,
-            shard::survey,
-            situation::Situation,
             step::{Action, DukeCommand, ServerCommand, Step, Verb},
         },
     },

@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::scene::Scene;
 use crate::{
     api::{ConditionType, condition},
-    controller::plan::{situation::Situation, status::spread::crowded},
+    controller::plan::{input::view::Situation, status::spread::crowded},
 };
 
 /// Three data pods and three Dukes on the nodes of these names.
@@ -144,7 +144,7 @@ fn all_copies_on_one_node_are_reported_and_the_group_stays_ready() {
     let (reason, message, phase) = scene.said(ConditionType::Spread);
     assert_eq!((&*reason, phase), ("SingleNode", crate::api::Phase::Ready));
     assert!(message.contains("node a"), "{message}");
-    assert_eq!(scene.plan().requeue, super::super::LATER);
+    assert_eq!(scene.plan().requeue, super::super::step::LATER);
     for mut scene in [
         placed(["a", "a", "b"], ["a", "b", "c"]),
         Scene::settled(1, 1),

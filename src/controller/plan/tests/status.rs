@@ -10,7 +10,10 @@ use crate::{
         client_access::Decision,
         memory::{Attempt, Setting},
         observe::{Answer, Phase as PodPhase},
-        plan::{LATER, SOON, status::phase::is_at_rest},
+        plan::{
+            status::phase::is_at_rest,
+            step::{LATER, SOON},
+        },
     },
     redis_client::{
         Error,

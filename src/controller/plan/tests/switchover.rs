@@ -6,7 +6,8 @@ use super::scene::{Scene, blank, syncing};
 use crate::{
     api::label,
     controller::plan::{
-        answer::OrderAnswer, master::switchover::PATIENCE, pods::roll::hand_over::FAILOVER_PAUSE,
+        master::switchover::PATIENCE, pods::roll::hand_over::FAILOVER_PAUSE,
+        step::answer::OrderAnswer,
     },
 };
 

@@ -19,8 +19,8 @@ use crate::{
         plan::{
             Settled,
             config::{config_file, synchronous::Synchronous},
+            input::view::Situation,
             pods::disruption::may_lose,
-            situation::Situation,
             step::{Action, DukeCommand},
         },
     },

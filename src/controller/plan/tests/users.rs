@@ -11,7 +11,7 @@ use crate::{
     controller::{
         client_access::user::UserDecision,
         memory::{Attempt, Setting},
-        plan::{config::credentials::application, situation::Situation},
+        plan::{config::credentials::application, input::view::Situation},
     },
     render::{ApplicationUser, client},
 };

@@ -10,9 +10,8 @@ use crate::{
     controller::{
         observe::{Answer, ClaimFacts},
         plan::{
-            backup,
-            config::sizing::{Request, Sizing},
-            situation::Situation,
+            config::sizing::Sizing,
+            input::{backup, sizing::Request, view::Situation},
             step::{Action, ServerCommand},
         },
         resolve::{Defaults, resolve},

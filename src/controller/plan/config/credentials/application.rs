@@ -14,7 +14,7 @@ use crate::{
         memory::{Memory, Setting},
         observe::DataPod,
         plan::{
-            situation::Situation,
+            input::view::Situation,
             step::{Action, ServerCommand, Step},
         },
     },

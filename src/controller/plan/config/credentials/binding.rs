@@ -14,7 +14,10 @@ use crate::{
     },
     controller::{
         observe::{DataPod, Observation},
-        plan::{Requirements, config::settings::encryption, situation::Situation},
+        plan::{
+            config::settings::encryption,
+            input::{Requirements, view::Situation},
+        },
     },
     kubernetes::kind::{Kind, ObjectId},
     render::{

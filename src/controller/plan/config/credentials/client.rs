@@ -12,7 +12,7 @@ use crate::{
     controller::{
         observe::DataPod,
         plan::{
-            situation::Situation,
+            input::view::Situation,
             step::{Action, ServerCommand, Step},
         },
     },

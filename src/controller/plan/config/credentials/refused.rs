@@ -6,7 +6,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 
 use crate::{
     api::{Pipeline, Reason, names::Names},
-    controller::{memory::Memory, plan::situation::Situation},
+    controller::{memory::Memory, plan::input::view::Situation},
 };
 
 const BEGINNING: &str = "clients are being refused for a missing or wrong password";

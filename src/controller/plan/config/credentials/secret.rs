@@ -1,6 +1,6 @@
 //! When the Secret with the passwords of the group's own users may be written.
 
-use crate::controller::{observe::PodFacts, plan::situation::Situation};
+use crate::controller::{observe::PodFacts, plan::input::view::Situation};
 
 /// Whether the Secret may be written: not with new passwords while servers run with others, and not
 /// from a password of which it is not known whether a server knows it.

@@ -11,7 +11,7 @@ use k8s_openapi::api::core::v1::{ConfigMap, Service};
 use super::obstacle::announcing_peer;
 use crate::{
     api::ExternalEndpoint,
-    controller::plan::situation::Situation,
+    controller::plan::input::view::Situation,
     kubernetes::kind::{Kind, Object, ObjectId},
     render::{
         announcement::{self, HOSTNAME},

@@ -11,7 +11,7 @@ use super::{
 };
 use crate::{
     api::{discovery::DiscoveryStatus, external::Target},
-    controller::plan::situation::Situation,
+    controller::plan::input::view::Situation,
 };
 
 /// The host of each pod that has one, and why the first of the others has none.

@@ -12,7 +12,7 @@ use crate::{
     certificate,
     controller::{
         observe::PodFacts,
-        plan::{config::settings::encryption, situation::Situation},
+        plan::{config::settings::encryption, input::view::Situation},
     },
     kubernetes::kind::{Kind, ObjectId},
     redis_client::cluster::ClusterNode,

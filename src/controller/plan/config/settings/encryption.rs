@@ -27,8 +27,7 @@ use crate::{
         memory::Memory,
         observe::{DataPod, DukePod, MainContainer, Phase, PodFacts},
         plan::{
-            config::tls::Wish,
-            situation::Situation,
+            input::{tls::Wish, view::Situation},
             step::{Action, DukeCommand, ServerCommand, Step},
         },
     },

@@ -1,7 +1,7 @@
 //! Divides a server's memory between data, backlog and replica buffers. Sizes are in bytes.
 
-/// One mebibyte.
-pub(crate) const MIB: u64 = 1 << 20;
+use crate::controller::plan::input::sizing::MIB;
+
 /// How many seconds of writes the backlog should hold: enough for a pod to restart.
 const BACKLOG_SECONDS: u64 = 60;
 /// The same with an archive. A lost node stays schedulable for 50 s, so the archiver's first replacement may land on it.

@@ -3,14 +3,12 @@
 //! Servers check `maxmemory` only for writes. Replies, requests, transactions and subscriptions can therefore grow until the
 //! kernel kills the server, and the same clients then kill its successor.
 
-use super::{
-    add,
-    budget::MIB,
-    is_new_or_marked,
-    request::{BUFFERS, CLIENTS, Request, TRACKED_KEYS, VALUE_SIZE},
-    without_class,
+use super::{add, is_new_or_marked, without_class};
+use crate::controller::plan::input::{
+    Requirements,
+    sizing::{BUFFERS, CLIENTS, MIB, Request, TRACKED_KEYS, VALUE_SIZE},
+    view::Situation,
 };
-use crate::controller::plan::{Requirements, situation::Situation};
 
 /// Marks the configuration of a group that gets these limits. Applications of an older group may rely on larger buffers, so
 /// an operator upgrade leaves it alone until its spec sets `clientsPercent`.

@@ -2,8 +2,10 @@
 
 use serde_json::json;
 
-use super::{Member, Pacer, Turn};
-use crate::{api::Pipeline, kubernetes::decode::Decode as _};
+use super::{Member, Pacer};
+use crate::{
+    api::Pipeline, controller::plan::input::maintenance::Turn, kubernetes::decode::Decode as _,
+};
 
 /// Reads `NAME STAGE TARGETS [FLAG]`. The targets are `o` for the operator's templates, and `a` or `b` for an image.
 fn member(line: &str) -> Option<Member> {

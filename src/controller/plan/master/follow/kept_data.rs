@@ -16,8 +16,8 @@ use crate::{
     controller::{
         observe::{DataPod, LineageEnd},
         plan::{
+            input::view::Situation,
             master::seeding::Seeding,
-            situation::Situation,
             step::{Action, ApiRequest},
         },
     },

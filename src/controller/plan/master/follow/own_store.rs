@@ -16,8 +16,8 @@ use crate::{
         mover::Task,
     },
     controller::plan::{
+        input::view::Situation,
         master::seeding::Seeding,
-        situation::Situation,
         step::{Action, ApiRequest},
     },
     redis_client::node::Role,

@@ -10,8 +10,9 @@ use crate::{
         mover::Task,
     },
     controller::plan::{
-        config::sizing::mebibytes, master::seeding::promotion::has_reached, remedy,
-        situation::Situation,
+        config::sizing::mebibytes,
+        input::{remedy, view::Situation},
+        master::seeding::promotion::has_reached,
     },
     kubernetes::kind::{Kind, Object, ObjectId},
 };

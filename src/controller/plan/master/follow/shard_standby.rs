@@ -17,7 +17,7 @@ use crate::{
         FollowStatus, Promote, Reason, ShardSpec, Slots, follow::AWAITS_FENCE, mover::Task,
         shard::SHARDS_MAX,
     },
-    controller::plan::situation::Situation,
+    controller::plan::input::view::Situation,
 };
 
 pub(super) fn read(now: &Situation<'_>, promote: Promote, progress: &mut FollowStatus) -> Source {

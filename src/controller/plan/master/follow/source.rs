@@ -6,8 +6,10 @@ use crate::{
     api::{Reason, mover::Task},
     controller::plan::{
         config::sizing::mebibytes,
-        remedy,
-        situation::{Situation, majority},
+        input::{
+            remedy,
+            view::{Situation, majority},
+        },
     },
 };
 

@@ -15,7 +15,7 @@ use crate::{
         label,
         mover::Task,
     },
-    controller::plan::{master::seeding::promotion::has_reached, situation::Situation},
+    controller::plan::{input::view::Situation, master::seeding::promotion::has_reached},
     kubernetes::kind::{Kind, ObjectId},
     redis_client::node::Product,
     render::follow::configured_target,

@@ -6,7 +6,11 @@ use crate::{
     api::{FollowStage, mover::Task},
     controller::{
         observe::DataPod,
-        plan::{config::settings, mode::Change, situation::Situation, step::Step},
+        plan::{
+            config::settings,
+            input::{mode::Change, view::Situation},
+            step::Step,
+        },
     },
     redis_client::node::{HEARTBEAT_PERIOD, NodeReport, Role},
 };

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use crate::controller::{
     observe::PodFacts,
-    plan::situation::{Situation, majority},
+    plan::input::view::{Situation, majority},
 };
 
 /// On so many nodes any three or more Dukes can be placed without a majority on one.

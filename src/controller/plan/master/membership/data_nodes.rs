@@ -10,7 +10,7 @@ use crate::{
     api::DataNode,
     controller::{
         observe::DataPod,
-        plan::{pods::scale, situation::Situation},
+        plan::{input::view::Situation, pods::scale},
     },
 };
 

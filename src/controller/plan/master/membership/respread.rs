@@ -13,8 +13,7 @@ use crate::{
     controller::{
         memory::{Crowding, Memory},
         plan::{
-            mode::Change,
-            situation::Situation,
+            input::{mode::Change, view::Situation},
             step::{Action, Removal, Step},
         },
     },

@@ -23,7 +23,7 @@ use crate::{
     controller::{
         memory::{Memory, Missed},
         observe::{DataPod, Kubelet, MainContainer, Phase},
-        plan::situation::{Situation, majority},
+        plan::input::view::{Situation, majority},
     },
     redis_client::node::{NodeReport, Role},
 };

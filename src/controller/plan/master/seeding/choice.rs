@@ -32,7 +32,7 @@ use crate::{
     controller::{
         memory::Memory,
         observe::{Answer, DataPod, MainContainer},
-        plan::{master::rollback, pods::retained, situation::Situation},
+        plan::{input::view::Situation, master::rollback, pods::retained},
     },
     redis_client::{Error, node::Role},
 };

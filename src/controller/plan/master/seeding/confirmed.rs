@@ -10,7 +10,7 @@ use super::{
 };
 use crate::{
     api::{DataNode, Durability},
-    controller::{observe::LineageEnd, plan::situation::Situation},
+    controller::{observe::LineageEnd, plan::input::view::Situation},
 };
 
 /// The number of witnesses, by the desired pods where the status does not record it.

@@ -23,7 +23,7 @@ use std::cmp::Ordering;
 use super::lineage::Origin;
 use crate::{
     api::DataNode,
-    controller::{observe::DataPod, plan::situation::Situation},
+    controller::{observe::DataPod, plan::input::view::Situation},
     redis_client::node::{NodeReport, Role},
 };
 

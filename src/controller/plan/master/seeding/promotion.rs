@@ -10,7 +10,7 @@ use crate::{
     controller::{
         observe::DataPod,
         plan::{
-            situation::Situation,
+            input::view::Situation,
             step::{Action, ApiRequest, Step},
         },
     },

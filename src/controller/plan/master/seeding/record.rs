@@ -11,9 +11,9 @@ use crate::{
         memory::{Departure, Memory},
         observe::DataPod,
         plan::{
+            input::view::Situation,
             master::{data_loss::began_empty, rollback},
             pods::disruption::those_who_stay_hold,
-            situation::Situation,
         },
     },
     redis_client::{history::History, node::NodeReport},

@@ -4,7 +4,7 @@ use super::{TIME_TO_SAVE, is_volume_leaving, saves};
 use crate::{
     controller::{
         observe::{DataPod, MainContainer},
-        plan::{config::config_file, shard, situation::Situation, step::Removal},
+        plan::{config::config_file, input::view::Situation, pods::shard, step::Removal},
     },
     redis_client::node::LastSave,
 };

@@ -9,7 +9,7 @@ use jiff::SignedDuration;
 use super::size::Size;
 use crate::controller::{
     observe::ResizeFacts,
-    plan::{pods::storage::spelled, situation::Situation},
+    plan::{input::view::Situation, pods::storage::spelled},
 };
 
 /// How long a node has to make room for a resize.

@@ -14,10 +14,12 @@ use crate::{
         memory::Memory,
         observe::DataPod,
         plan::{
-            mode::{Activity, Change},
+            input::{
+                mode::{Activity, Change},
+                remedy::adapted,
+                view::Situation,
+            },
             pods::{resize, storage::spelled, successor},
-            remedy::adapted,
-            situation::Situation,
             step::{ApiRequest, Step, Target},
         },
     },

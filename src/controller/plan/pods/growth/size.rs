@@ -24,8 +24,8 @@ use crate::{
         quantity,
     },
     controller::plan::{
+        input::view::Situation,
         pods::storage::spelled,
-        situation::Situation,
         step::{ApiRequest, Step, Target},
     },
     kubernetes::{kind::Object, resources::Resources},

@@ -9,9 +9,8 @@ use crate::{
         memory::Memory,
         observe::{ClaimFacts, DataPod},
         plan::{
-            mode::Change,
+            input::{mode::Change, view::Situation},
             pods::storage::{self, ONLINE_EXPANSION, spelled},
-            situation::Situation,
             step::{ApiRequest, Target},
         },
     },

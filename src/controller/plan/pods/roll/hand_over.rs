@@ -7,8 +7,8 @@ use crate::{
         memory::Memory,
         observe::DataPod,
         plan::{
+            input::view::Situation,
             pods::divergence,
-            situation::Situation,
             step::{Action, DukeCommand, Step},
         },
     },

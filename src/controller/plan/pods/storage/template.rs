@@ -14,9 +14,11 @@ use serde_json::json;
 use crate::{
     api::{Reason, label, names::DATA_VOLUME},
     controller::plan::{
-        mode::Change,
+        input::{
+            mode::Change,
+            view::{Situation, current_revision},
+        },
         pods::disruption::those_who_stay_hold,
-        situation::{Situation, current_revision},
         step::{ApiRequest, Step, Target},
     },
     kubernetes::drift,

@@ -28,12 +28,11 @@ use crate::{
         memory::{Attempt, Memory, Setting},
         observe::ResizeFacts,
         plan::{
-            Halt, Kept, Plan, Render, RenderInput, RenderSlices, Requirements,
+            Halt, Kept, Plan, Render, RenderInput, RenderSlices,
             config::config_file,
             halt,
+            input::{Requirements, mode::workloads, view::Situation},
             master::roles::Endpoints,
-            mode::workloads,
-            situation::Situation,
             step::{Action, ApiRequest, ServerCommand},
             tests::{
                 replan::{copy_decisions, plan},

@@ -6,8 +6,8 @@ use crate::{
     controller::{
         observe::Answer,
         plan::{
+            input::view::Situation,
             master::{membership, roles},
-            situation::Situation,
         },
     },
 };

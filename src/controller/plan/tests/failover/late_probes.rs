@@ -5,7 +5,7 @@ use serde_json::json;
 
 use super::{Scene, blank, changed};
 use crate::{
-    controller::plan::{master::roles, situation::Situation},
+    controller::plan::{input::view::Situation, master::roles},
     kubernetes::{decode::Decode as _, kind::Object},
 };
 

@@ -6,9 +6,9 @@ use crate::{
         observe::Answer,
         plan::{
             Kept, RenderSlices,
+            input::view::Situation,
             master::roles::Endpoints,
             route::{self, FAILOVER_GRACE, Route, SWITCHOVER_GRACE},
-            situation::Situation,
         },
     },
     kubernetes::kind::Object,

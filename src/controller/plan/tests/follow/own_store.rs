@@ -7,7 +7,7 @@ use crate::{
     api::follow::{BackupLink, OwnStore},
     controller::{
         observe::{ClaimFacts, Lineage, VolumeFacts},
-        plan::{config::sizing::Request, pods::growth::size},
+        plan::{input::sizing::Request, pods::growth::size},
         report::event,
     },
 };

@@ -7,7 +7,7 @@ use super::{
 };
 use crate::controller::{
     observe::{Answer, Phase},
-    plan::{master::membership::Membership, situation::Situation},
+    plan::{input::view::Situation, master::membership::Membership},
 };
 
 /// The master is down, and only a replica that lags is in reach.

@@ -12,7 +12,7 @@ use crate::{
     api::{ConditionType, Pipeline, condition},
     controller::{
         observe::{Answer, runs::Runs},
-        plan::OnePod,
+        plan::input::pods::OnePod,
     },
     kubernetes::decode::Decode as _,
     redis_client::{

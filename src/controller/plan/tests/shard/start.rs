@@ -3,7 +3,9 @@
 use super::*;
 use crate::{
     api::discovery::{DiscoveryStatus, request::Request},
-    controller::plan::{master::roles, pods::hibernation::Hibernation, shard::is_starting},
+    controller::plan::{
+        input::topology::is_starting, master::roles, pods::hibernation::Hibernation,
+    },
     redis_client::node::LastSave,
     render::announcement::ENDPOINT_TYPE,
 };

@@ -13,7 +13,7 @@ use crate::{
     },
     controller::{
         observe::peer::Peer,
-        plan::{config::credentials::binding, situation::Situation, tests::scene::Scene},
+        plan::{config::credentials::binding, input::view::Situation, tests::scene::Scene},
         resolve::{Defaults, resolve},
     },
     kubernetes::{decode::Decode as _, kind::Object},

@@ -14,7 +14,7 @@ use crate::{
         observe::{Answer, Phase, PodPasswords},
         plan::{
             config::rotation::{self, Rotation},
-            situation::Situation,
+            input::view::Situation,
             tests::scene::{Scene, follower, master, node},
         },
     },

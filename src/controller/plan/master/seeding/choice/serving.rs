@@ -8,12 +8,12 @@ use crate::{
         memory::Memory,
         observe::DataPod,
         plan::{
+            input::view::Situation,
             master::seeding::{
                 confirmed,
                 evidence::{Candidate, is_last_master},
                 is_marked,
             },
-            situation::Situation,
         },
     },
     redis_client::node::{NodeReport, Role},

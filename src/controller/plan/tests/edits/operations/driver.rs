@@ -20,7 +20,7 @@ use crate::{
         observe::VolumeFacts,
         plan::{
             Plan,
-            config::sizing::Request,
+            input::sizing::Request,
             step::{Action, ApiRequest, DukeCommand},
             tests::{
                 replan::plan,

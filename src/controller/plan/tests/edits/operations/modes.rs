@@ -11,7 +11,7 @@ use crate::{
         SourceSpec, Verdict, condition,
         follow::{Origin, Request},
     },
-    controller::plan::{Plan, backup, tests::scene::follower},
+    controller::plan::{Plan, input::backup, tests::scene::follower},
 };
 
 #[derive(Clone, Copy, Debug)]

@@ -1,12 +1,12 @@
 //! The mode of a group, and what the operator may change in each mode.
 //!
-//! [`super::selection`] decides the mode before anything is planned. Each concern then asks [`Mode::allows`].
+//! `update::selection` decides the mode before anything is planned. Each concern then asks [`Mode::allows`].
 
 use duke_core::settings::HOSTNAMES;
 
-use super::step::{Action, ApiRequest, DukeCommand, ServerCommand, Verb};
 use crate::{
     api::names::Names,
+    controller::plan::step::{Action, ApiRequest, DukeCommand, ServerCommand, Verb},
     kubernetes::kind::{Kind, ObjectId},
 };
 
@@ -56,7 +56,7 @@ impl Halt<'_> {
     }
 
     /// Why an order is not followed, a clause. It would be followed when that is over, which may be days later.
-    pub(super) fn refusal(&self) -> String {
+    pub(crate) fn refusal(&self) -> String {
         match self {
             Self::BadSpec(errors) => format!("correct the spec first: {errors}"),
             Self::Deletion(message) | Self::UnsupportedPods(message) => (*message).to_owned(),

@@ -1,33 +1,33 @@
 //! The first stage of a plan: decides the mode, and the requirements that apply in it. Pure.
 
-use super::{
-    Requirements,
-    config::{credentials::refused, sizing::Sizing, tls::Wish},
-    master::follow,
-    mode::Activity,
-    one_pod,
-    pods::{growth::size::Size, hibernation::Hibernation, retained},
-    situation::Situation,
+use crate::controller::{
+    memory::Memory,
+    observe::Observation,
+    plan::{
+        config::{credentials::refused, sizing::Sizing},
+        input::{Requirements, mode::Activity, tls::Wish, view::Situation},
+        master::follow,
+        pods::{growth::size::Size, hibernation::Hibernation, one_pod, retained},
+    },
 };
-use crate::controller::{memory::Memory, observe::Observation};
 
 /// What the later stages build on.
 #[derive(Debug)]
-pub(super) struct Selection {
+pub(crate) struct Selection {
     /// The spec with the mode, the pod counts and the derived directives that apply now.
-    pub(super) wanted: Requirements,
-    pub(super) sizing: Sizing,
+    pub(crate) wanted: Requirements,
+    pub(crate) sizing: Sizing,
     /// The memory limit of a group that may grow.
-    pub(super) size: Option<Size>,
-    pub(super) hibernation: Hibernation,
+    pub(crate) size: Option<Size>,
+    pub(crate) hibernation: Hibernation,
     /// Whether a pause holds back a change of the number of pods.
-    pub(super) holds_scaling: bool,
+    pub(crate) holds_scaling: bool,
     /// Why a retained PVC keeps the group below the desired number of pods.
-    pub(super) scale_up_obstacle: Option<String>,
+    pub(crate) scale_up_obstacle: Option<String>,
 }
 
 impl Selection {
-    pub(super) fn of(spec: &Requirements, seen: &Observation, memory: &mut Memory) -> Self {
+    pub(crate) fn of(spec: &Requirements, seen: &Observation, memory: &mut Memory) -> Self {
         let mut wanted = spec.clone();
         wanted.warnings.extend_from_slice(&spec.bindings.warnings);
         wanted
@@ -102,7 +102,7 @@ fn keep_size(wanted: &mut Requirements, now: &Situation<'_>) {
 }
 
 /// The requirements of a group whose spec the operator does not apply.
-pub(super) fn halted(spec: &Requirements, seen: &Observation) -> Requirements {
+pub(crate) fn halted(spec: &Requirements, seen: &Observation) -> Requirements {
     let reports = seen.dukes.iter().filter_map(|pod| pod.answer.given());
     let activity = if Situation::of(spec, seen).is_following() {
         Activity::HaltedFollowing

@@ -13,18 +13,16 @@ use std::{collections::BTreeSet, time::Duration};
 
 use jiff::SignedDuration;
 
-use super::{
-    Requirements,
-    mode::Change,
-    pods::{disruption::CAUSED_BY_PODS, retained, roll, storage},
-    situation::Situation,
-    step::{Action, ApiRequest, ServerCommand, Step, Target},
-};
+use super::{disruption::CAUSED_BY_PODS, retained, roll, storage};
 use crate::{
-    api::{ConditionType, Pipeline, Reason, Verdict, condition, label::ROLE_MASTER},
+    api::{ConditionType, Reason, Verdict, condition, label::ROLE_MASTER},
     controller::{
         memory::Memory,
         observe::{DataPod, Observation, PodFacts, one_pod::Host},
+        plan::{
+            input::{Requirements, mode::Change, pods::OnePod, view::Situation},
+            step::{Action, ApiRequest, ServerCommand, Step, Target},
+        },
     },
     kubernetes::error::exceeded_quota,
     render::one_pod::Stage,
@@ -49,35 +47,8 @@ const NO_VOLUME: [&str; 3] = [
     "max volume count",
 ];
 
-/// The decisions for a spec with `duke.replicas: 0`.
-#[derive(Clone, Debug, Default, Eq, PartialEq)]
-#[expect(clippy::struct_excessive_bools, reason = "independent decisions")]
-pub(crate) struct OnePod {
-    /// Whether the pod may be evicted although the group has borrowed nothing yet.
-    pub(super) is_evictable: bool,
-    /// Whether the pod may go only after a replica is in sync.
-    pub(super) waits_for_replica: bool,
-    /// Why the group borrows one now, as a clause.
-    need: Option<String>,
-    /// Whether it needs a Duke for that, or for a restore or standby.
-    needs_duke: bool,
-    /// Whether the spec names `emptyDir`, rather than omitting the storage.
-    is_ephemeral: bool,
-}
-
-impl OnePod {
-    /// The state before the first stage of a plan.
-    pub(crate) fn of(pipeline: &Pipeline) -> Self {
-        let storage = pipeline.spec.pipeline.storage.as_ref();
-        Self {
-            is_ephemeral: storage.is_some_and(|it| it.empty_dir.is_some()),
-            ..Self::default()
-        }
-    }
-}
-
 /// Whether this is a group of one pod whose spec gives up its data: by an explicit `emptyDir`, or as a cache.
-pub(super) fn accepts_loss(now: &Situation<'_>) -> bool {
+pub(crate) fn accepts_loss(now: &Situation<'_>) -> bool {
     let wanted = now.wanted;
     let policy = wanted.live.get("maxmemory-policy");
     let is_cache = policy.is_some_and(|it| it.to_ascii_lowercase().starts_with("allkeys-"));
@@ -86,7 +57,7 @@ pub(super) fn accepts_loss(now: &Situation<'_>) -> bool {
 }
 
 /// Sets the numbers of pods that a group of one pod has at this moment.
-pub(super) fn select(wanted: &mut Requirements, seen: &Observation, memory: &mut Memory) {
+pub(crate) fn select(wanted: &mut Requirements, seen: &Observation, memory: &mut Memory) {
     let Some(OnePod { is_ephemeral, .. }) = wanted.one_pod else {
         return;
     };
@@ -139,7 +110,7 @@ fn time_left(now: &Situation<'_>, pod: &DataPod) -> Option<Duration> {
 }
 
 /// Keeps a terminating master serving while its replica starts. Without room, the wait helps only in a drain, which may add a node.
-pub(super) fn delay_stop(now: &Situation<'_>) -> Option<Step> {
+pub(crate) fn delay_stop(now: &Situation<'_>) -> Option<Step> {
     let borrows = now.wanted.one_pod.as_ref()?.need.is_some();
     let pod = terminating_master(now).filter(|_| borrows)?;
     let is_recent = time_left(now, pod)? + DUKE_PATIENCE > pod.facts.grace_period;
@@ -253,7 +224,7 @@ fn has_given_up(now: &Situation<'_>, needs_replica: bool, memory: &mut Memory) -
 }
 
 /// The stage to write into the ConfigMap.
-pub(super) fn next_stage(now: &Situation<'_>) -> Option<Stage> {
+pub(crate) fn next_stage(now: &Situation<'_>) -> Option<Stage> {
     let (seen, live) = (now.seen, stage(now));
     let last = seen.status.last_master.as_ref();
     let has_served = last.is_some_and(|it| it.pod == now.wanted.names.pod(0));
@@ -286,7 +257,7 @@ fn dukes_serve(now: &Situation<'_>) -> bool {
 }
 
 /// Holds back further data pods until the agent has given up its permission to promote the first one.
-pub(super) fn limit(now: &Situation<'_>, pods: u16) -> u16 {
+pub(crate) fn limit(now: &Situation<'_>, pods: u16) -> u16 {
     match stage(now) {
         Some(_) => pods.min(now.live_data().unwrap_or_default().max(1)),
         None => pods,
@@ -294,7 +265,7 @@ pub(super) fn limit(now: &Situation<'_>, pods: u16) -> u16 {
 }
 
 /// Deletes the borrowed pod's PVC, once the scale-down has left all data with the first pod.
-pub(super) fn release_volume(now: &Situation<'_>) -> Option<Step> {
+pub(crate) fn release_volume(now: &Situation<'_>) -> Option<Step> {
     let status = &now.seen.status;
     let has_lost_data = condition::holds(&status.conditions, ConditionType::DataLost) == Some(true);
     let is_safe = is_alone(now) && now.master_answers() && keeps_volume(now) && !has_lost_data;
@@ -315,13 +286,13 @@ fn keeps_volume(now: &Situation<'_>) -> bool {
 }
 
 /// Why the group has a second data pod, as a sentence for the status.
-pub(super) fn purpose(now: &Situation<'_>) -> Option<String> {
+pub(crate) fn purpose(now: &Situation<'_>) -> Option<String> {
     let need = now.wanted.one_pod.as_ref()?.need.as_ref()?;
     Some(format!("the operator borrows a replica because {need}"))
 }
 
 /// Adds what the operator borrows, and why, to the condition `Updated`.
-pub(super) fn explain(now: &Situation<'_>, mut updated: Verdict) -> Verdict {
+pub(crate) fn explain(now: &Situation<'_>, mut updated: Verdict) -> Verdict {
     let first = now.wanted.names.pod(0);
     let is_done = updated.truth == true.into();
     let Some(purpose) = purpose(now) else {

@@ -4,7 +4,6 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use super::topology::{self, Gap, Server, claims, forgettable};
 use crate::{
     api::{FollowStage, shard::Shard},
     controller::{
@@ -14,10 +13,13 @@ use crate::{
             peer::{Peer, Survey},
         },
         plan::{
-            Requirements,
+            input::{
+                Requirements,
+                mode::Change,
+                topology::{self, Gap, Server, claims, forgettable},
+                view::Situation,
+            },
             master::seeding,
-            mode::Change,
-            situation::Situation,
             step::{Action, DukeCommand, Step, Verb},
         },
     },

@@ -1,7 +1,9 @@
 //! What else must hold before a shard's pod is removed or its master is moved. Pure.
 
-use super::topology;
-use crate::controller::{observe::DataPod, plan::situation::Situation};
+use crate::controller::{
+    observe::DataPod,
+    plan::input::{topology, view::Situation},
+};
 
 const STEP_IS_OPEN: &str = "slots are being migrated";
 const AWAITS_TURN: &str = "waiting for this shard's turn; shards are updated one at a time";

@@ -1,6 +1,5 @@
 //! What the spec asks of the servers' memory.
 
-use super::budget::MIB;
 use crate::{
     api::{
         quantity,
@@ -9,20 +8,22 @@ use crate::{
     render::server_config::{DISKLESS_LOAD, NO_COMPRESSION},
 };
 
+/// One mebibyte.
+pub(crate) const MIB: u64 = 1 << 20;
 /// The directive that limits the data.
-pub(super) const MAX_MEMORY: &str = "maxmemory";
+pub(crate) const MAX_MEMORY: &str = "maxmemory";
 /// The directive that sizes the replication backlog.
-pub(super) const BACKLOG: &str = "repl-backlog-size";
+pub(crate) const BACKLOG: &str = "repl-backlog-size";
 /// The directive that limits output buffers, by class of client.
-pub(super) const BUFFERS: &str = "client-output-buffer-limit";
+pub(crate) const BUFFERS: &str = "client-output-buffer-limit";
 /// The directive that delays a full sync.
-pub(super) const SYNC_DELAY: &str = "repl-diskless-sync-delay";
+pub(crate) const SYNC_DELAY: &str = "repl-diskless-sync-delay";
 /// The directive that limits the buffers of all clients together.
-pub(super) const CLIENTS: &str = "maxmemory-clients";
+pub(crate) const CLIENTS: &str = "maxmemory-clients";
 /// The directive that limits the size of one string.
-pub(super) const VALUE_SIZE: &str = "proto-max-bulk-len";
+pub(crate) const VALUE_SIZE: &str = "proto-max-bulk-len";
 /// The directive that limits the table of client-side caching.
-pub(super) const TRACKED_KEYS: &str = "tracking-table-max-keys";
+pub(crate) const TRACKED_KEYS: &str = "tracking-table-max-keys";
 /// The directives that the operator derives unless the spec sets them.
 pub(crate) const DERIVED: [&str; 7] = [
     MAX_MEMORY,
@@ -96,12 +97,12 @@ impl Request {
     }
 
     /// Whether the spec leaves a directive to the operator.
-    pub(super) fn leaves(&self, directive: &str) -> bool {
+    pub(crate) fn leaves(&self, directive: &str) -> bool {
         !self.custom.contains(&directive)
     }
 
     /// What the server itself may use of a container's limit.
-    pub(super) fn usable(&self, limit: u64) -> u64 {
+    pub(crate) fn usable(&self, limit: u64) -> u64 {
         limit - self.files.min(limit / 2)
     }
 
@@ -154,6 +155,6 @@ fn sets_class(data: &Data, name: &str, is_class: fn(&str) -> bool) -> bool {
 }
 
 /// Whether a word names the replicas' class of output buffers.
-pub(super) fn is_replica_class(word: &str) -> bool {
+pub(crate) fn is_replica_class(word: &str) -> bool {
     word.eq_ignore_ascii_case("replica") || word.eq_ignore_ascii_case("slave")
 }

@@ -6,34 +6,24 @@
 
 use std::time::Duration;
 
-use super::topology::{self, Server, is_behind_placeholder};
 use crate::{
-    api::{ConditionType, Reason, Slots, Verdict, mover::Task},
+    api::{ConditionType, Reason, Slots, Verdict},
     controller::{
         memory::Memory,
-        observe::{DataPod, MainContainer},
-        plan::{master::roles, situation::Situation, step::Step},
+        plan::{
+            input::{
+                topology::{self, Server, is_starting},
+                view::Situation,
+            },
+            master::roles,
+            step::Step,
+        },
     },
     render::announcement::{BY_IP, ENDPOINT_TYPE},
 };
 
 /// How long a new master waits for the other shards. One that does not return must not keep this shard's keys unavailable.
 const PATIENCE: Duration = Duration::from_mins(1);
-
-/// Whether this is a shard in which no server that clients were routed to still runs.
-///
-/// A standby never is. Its pods serve reads, and applications cannot write until its promotion ends.
-pub(crate) fn is_starting(now: &Situation<'_>) -> bool {
-    let serves = |pod: &DataPod| {
-        let is_member = match pod.answer.given() {
-            Some(report) => !is_behind_placeholder(now, report),
-            None => pod.facts.main == MainContainer::Running,
-        };
-        pod.facts.role.is_some() && pod.facts.is_living() && is_member
-    };
-    let is_exempt = now.is_following() || now.followed_task() == Some(Task::Link);
-    now.wanted.shard.is_some() && !is_exempt && !now.seen.data.iter().any(serves)
-}
 
 /// The steps that set the role labels. A starting shard's data pods have none.
 pub(crate) fn label(now: &Situation<'_>, memory: &mut Memory) -> Vec<Step> {
@@ -59,7 +49,7 @@ pub(crate) fn label(now: &Situation<'_>, memory: &mut Memory) -> Vec<Step> {
 }
 
 /// Why a starting shard's master is not in its Services yet.
-pub(super) fn finding(now: &Situation<'_>) -> Option<Verdict> {
+pub(crate) fn finding(now: &Situation<'_>) -> Option<Verdict> {
     let why = is_starting(now).then(|| shortcoming(now))??;
     let seconds = PATIENCE.as_secs();
     let message = format!(

@@ -9,7 +9,7 @@ use crate::{
     },
     controller::{
         observe::PodFacts,
-        plan::situation::{Situation, current_revision},
+        plan::input::view::{Situation, current_revision},
     },
 };
 
@@ -59,13 +59,13 @@ fn crash_message(pod: &PodFacts) -> String {
 }
 
 /// The crash of an updated server or Duke. It counts for as long as the pod exists.
-pub(super) fn crash(now: &Situation<'_>, update: &AutomaticUpdate) -> Option<String> {
+pub(crate) fn crash(now: &Situation<'_>, update: &AutomaticUpdate) -> Option<String> {
     let crashed = pods(now).find(|pod| has_crashed(pod, update));
     crashed.map(crash_message)
 }
 
 /// Whether the update waits for something that may rightly take long: a full sync, or a shard's turn.
-pub(super) fn is_busy(now: &Situation<'_>, status: &PipelineStatus) -> bool {
+pub(crate) fn is_busy(now: &Situation<'_>, status: &PipelineStatus) -> bool {
     let mut reasons = status.conditions.iter().map(|it| it.reason.as_str());
     let is_syncing = status.nodes.iter().any(|it| it.sync.is_some())
         && reasons.all(|it| it != Reason::SyncFailing.as_str());
@@ -75,7 +75,7 @@ pub(super) fn is_busy(now: &Situation<'_>, status: &PipelineStatus) -> bool {
 }
 
 /// Whether no pod has been replaced for too long.
-pub(super) fn is_stalled(now: &Situation<'_>, update: &AutomaticUpdate) -> bool {
+pub(crate) fn is_stalled(now: &Situation<'_>, update: &AutomaticUpdate) -> bool {
     let settling = now.wanted.maintenance.offer.settling;
     let is_stuck = pods(now).any(|it| is_new(it, update) && !it.ready && it.trouble.is_some());
     let limit = if is_stuck {

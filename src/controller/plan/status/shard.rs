@@ -1,13 +1,15 @@
 //! `status.shard`, and the conditions that depend on the cluster. Pure.
 
-use super::topology::{self, Server, claims};
 use crate::{
     api::{
         CLUSTER_BUS_PORT, ConditionType, PipelineStatus, Reason, ShardStatus, Verdict, shard::Shard,
     },
     controller::plan::{
+        input::{
+            topology::{self, Server, claims},
+            view::Situation,
+        },
         master::follow::{restore_slot_map, source_slot_map},
-        situation::Situation,
     },
 };
 

@@ -92,13 +92,13 @@ impl<'a> Situation<'a> {
     }
 
     /// The live Deployment of the Dukes.
-    pub(super) fn deployment(&self) -> Option<&'a Deployment> {
+    pub(crate) fn deployment(&self) -> Option<&'a Deployment> {
         let [_, id] = workloads(&self.wanted.names);
         self.seen.live.get(&id)?.as_deployment()
     }
 
     /// Whether a pod's server failed to write its AOF or its last snapshot. As master it rejects writes then.
-    pub(super) fn cannot_write(&self, pod: &DataPod) -> bool {
+    pub(crate) fn cannot_write(&self, pod: &DataPod) -> bool {
         let save = self.wanted.live.get("save");
         match pod.answer.given().map(|report| report.unwritten) {
             None | Some(Unwritten::Nothing) => false,
@@ -108,14 +108,14 @@ impl<'a> Situation<'a> {
     }
 
     /// Whether the master runs and only lacks disk space.
-    pub(super) fn is_master_full(&self) -> bool {
+    pub(crate) fn is_master_full(&self) -> bool {
         self.master_answers() && self.master.is_some_and(|pod| self.cannot_write(pod))
     }
 
     /// How many data pods must respond before a promotion so that no confirmed write is lost, if that is known.
     ///
     /// A pod counts from its first sync, because it has confirmed nothing before, until another pod has replaced it.
-    pub(super) fn witnesses(&self) -> Option<usize> {
+    pub(crate) fn witnesses(&self) -> Option<usize> {
         let durability = self.wanted.durability;
         let pods = self.seen.status.data_nodes.len();
         let is_known = pods > 0 || self.is_fresh() || !durability.is_confirmed();
@@ -133,17 +133,17 @@ impl<'a> Situation<'a> {
     }
 
     /// The recorded stage of a restore or standby that is under way.
-    pub(super) fn stage(&self) -> Option<FollowStage> {
+    pub(crate) fn stage(&self) -> Option<FollowStage> {
         Some(under_way(&self.seen.status)?.1.stage)
     }
 
     /// The mover of that restore or standby.
-    pub(super) fn followed_task(&self) -> Option<Task> {
+    pub(crate) fn followed_task(&self) -> Option<Task> {
         Some(under_way(&self.seen.status)?.0)
     }
 
     /// The address of that mover's Service.
-    pub(super) fn mover_address(&self) -> Option<IpAddr> {
+    pub(crate) fn mover_address(&self) -> Option<IpAddr> {
         let id = ObjectId {
             kind: Kind::Service,
             name: self.followed_task()?.name(&self.wanted.names),
@@ -153,31 +153,31 @@ impl<'a> Situation<'a> {
     }
 
     /// The status that a mover reported.
-    pub(super) fn mover_status<T: DeserializeOwned>(&self, task: Task) -> Option<T> {
+    pub(crate) fn mover_status<T: DeserializeOwned>(&self, task: Task) -> Option<T> {
         self.seen.mover(task)?.status()
     }
 
     /// How many data pods should be replicas.
-    pub(super) fn replicas_wanted(&self) -> u16 {
+    pub(crate) fn replicas_wanted(&self) -> u16 {
         self.wanted
             .data
             .saturating_sub((!self.is_following()).into())
     }
 
     /// The data pods that respond and are not being deleted, with their reports.
-    pub(super) fn servers(&self) -> impl Iterator<Item = (&'a DataPod, &'a NodeReport)> + use<'a> {
+    pub(crate) fn servers(&self) -> impl Iterator<Item = (&'a DataPod, &'a NodeReport)> + use<'a> {
         let living = self.seen.data.iter().filter(|pod| pod.facts.is_living());
         living.filter_map(|pod| Some((pod, pod.answer.given()?)))
     }
 
     /// The addresses of the live external Services.
-    pub(super) fn external_endpoints(&self) -> Vec<ExternalEndpoint> {
+    pub(crate) fn external_endpoints(&self) -> Vec<ExternalEndpoint> {
         let objects = self.seen.live.values();
         objects.filter_map(|it| endpoint(it.downcast()?)).collect()
     }
 
     /// The name of a desired data pod that is not among [`Self::servers`].
-    pub(super) fn silent_server(&self) -> Option<String> {
+    pub(crate) fn silent_server(&self) -> Option<String> {
         let is_silent = |ordinal: &u16| self.servers().all(|(pod, _)| pod.ordinal != *ordinal);
         Some(
             self.wanted

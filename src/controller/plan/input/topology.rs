@@ -3,13 +3,13 @@
 use std::collections::BTreeSet;
 
 use crate::{
-    api::{ShardIdentity, Slots},
+    api::{ShardIdentity, Slots, mover::Task},
     controller::{
         observe::{
             DataPod, MainContainer,
             peer::{Peer, PeerServer},
         },
-        plan::situation::Situation,
+        plan::input::view::Situation,
     },
     redis_client::{
         cluster::{ClusterNode, View},
@@ -19,14 +19,14 @@ use crate::{
 
 /// A server of this shard that reported its view.
 #[derive(Clone, Copy)]
-pub(super) struct Server<'a> {
-    pub(super) pod: &'a DataPod,
-    pub(super) view: &'a View,
-    pub(super) node: &'a ClusterNode,
+pub(crate) struct Server<'a> {
+    pub(crate) pod: &'a DataPod,
+    pub(crate) view: &'a View,
+    pub(crate) node: &'a ClusterNode,
 }
 
 impl<'a> Server<'a> {
-    pub(super) fn of(pod: &'a DataPod) -> Option<Self> {
+    pub(crate) fn of(pod: &'a DataPod) -> Option<Self> {
         let view = &pod.answer.given()?.cluster.as_ref()?.view;
         let node = view.myself()?;
         Some(Self { pod, view, node })
@@ -34,12 +34,12 @@ impl<'a> Server<'a> {
 }
 
 /// The Dukes' master, if it answers as one.
-pub(super) fn master<'a>(now: &Situation<'a>) -> Option<Server<'a>> {
+pub(crate) fn master<'a>(now: &Situation<'a>) -> Option<Server<'a>> {
     Server::of(now.master.filter(|_| now.master_answers())?)
 }
 
 /// The master, and those of its replicas that it knows. A forgotten server must not be introduced again.
-pub(super) fn members<'a>(now: &Situation<'a>) -> Vec<Server<'a>> {
+pub(crate) fn members<'a>(now: &Situation<'a>) -> Vec<Server<'a>> {
     let Some(master) = master(now) else {
         return Vec::new();
     };
@@ -51,7 +51,7 @@ pub(super) fn members<'a>(now: &Situation<'a>) -> Vec<Server<'a>> {
 }
 
 /// The identities of this shard's servers. One that does not answer keeps its identity while its container runs.
-pub(super) fn identities(now: &Situation<'_>) -> Vec<ShardIdentity> {
+pub(crate) fn identities(now: &Situation<'_>) -> Vec<ShardIdentity> {
     let identity = |pod: &DataPod| {
         let (name, address) = (&pod.facts.name, pod.address()?.to_string());
         let id = if let Some(server) = Server::of(pod) {
@@ -73,13 +73,13 @@ pub(super) fn identities(now: &Situation<'_>) -> Vec<ShardIdentity> {
 }
 
 /// The identities in the stored status.
-pub(super) fn recorded<'a>(now: &Situation<'a>) -> &'a [ShardIdentity] {
+pub(crate) fn recorded<'a>(now: &Situation<'a>) -> &'a [ShardIdentity] {
     let status = now.seen.status.shard.as_ref();
     status.map_or(&[], |it| &it.identities)
 }
 
 /// The node IDs of the other shards' servers.
-pub(super) fn foreign_ids<'a>(now: &Situation<'a>) -> BTreeSet<&'a str> {
+pub(crate) fn foreign_ids<'a>(now: &Situation<'a>) -> BTreeSet<&'a str> {
     let peers = now.seen.peers.shards.iter();
     let published = peers.flat_map(|peer| &peer.identities);
     let surveyed = peer_views(now).filter_map(|(_, _, view)| view.myself());
@@ -88,7 +88,7 @@ pub(super) fn foreign_ids<'a>(now: &Situation<'a>) -> BTreeSet<&'a str> {
 }
 
 /// The servers of other shards that answered.
-pub(super) fn peer_views<'a>(
+pub(crate) fn peer_views<'a>(
     now: &Situation<'a>,
 ) -> impl Iterator<Item = (&'a Peer, &'a PeerServer, &'a View)> + use<'a> {
     now.seen.peers.shards.iter().flat_map(|peer| {
@@ -98,15 +98,15 @@ pub(super) fn peer_views<'a>(
 }
 
 /// A member of this shard and another shard's master, of which at least one does not know the other.
-pub(super) struct Gap<'a> {
-    pub(super) own: Server<'a>,
-    pub(super) peer: &'a Peer,
-    pub(super) server: &'a PeerServer,
-    pub(super) node: &'a ClusterNode,
+pub(crate) struct Gap<'a> {
+    pub(crate) own: Server<'a>,
+    pub(crate) peer: &'a Peer,
+    pub(crate) server: &'a PeerServer,
+    pub(crate) node: &'a ClusterNode,
 }
 
 /// All gaps to the masters that answered, the master's first.
-pub(super) fn gaps<'a>(now: &Situation<'a>) -> Vec<Gap<'a>> {
+pub(crate) fn gaps<'a>(now: &Situation<'a>) -> Vec<Gap<'a>> {
     let mut gaps = Vec::new();
     for own in members(now) {
         gaps.extend(now.seen.peers.shards.iter().filter_map(|peer| {
@@ -126,19 +126,34 @@ pub(super) fn gaps<'a>(now: &Situation<'a>) -> Vec<Gap<'a>> {
 }
 
 /// Whether a server waits outside the cluster for a master or a copy.
-pub(super) fn is_behind_placeholder(now: &Situation<'_>, report: &NodeReport) -> bool {
+pub(crate) fn is_behind_placeholder(now: &Situation<'_>, report: &NodeReport) -> bool {
     report.is_blank() || now.mover_address().is_some_and(|ip| report.follows(ip))
 }
 
 /// Whether a node holds any of these slots.
-pub(super) fn claims(node: &ClusterNode, slots: &Slots) -> bool {
+pub(crate) fn claims(node: &ClusterNode, slots: &Slots) -> bool {
     !(&node.slots & slots).is_empty()
 }
 
 /// The IDs of the matching nodes that a server can forget: all but itself and its master.
-pub(super) fn forgettable(view: &View, matches: impl Fn(&ClusterNode) -> bool) -> Vec<String> {
+pub(crate) fn forgettable(view: &View, matches: impl Fn(&ClusterNode) -> bool) -> Vec<String> {
     let master = view.myself().and_then(|it| it.master.as_ref());
     let nodes = view.nodes.iter();
     let found = nodes.filter(|it| !it.is_myself && Some(&it.id) != master && matches(it));
     found.map(|it| it.id.clone()).collect()
+}
+
+/// Whether this is a shard in which no server that clients were routed to still runs.
+///
+/// A standby never is. Its pods serve reads, and applications cannot write until its promotion ends.
+pub(crate) fn is_starting(now: &Situation<'_>) -> bool {
+    let serves = |pod: &DataPod| {
+        let is_member = match pod.answer.given() {
+            Some(report) => !is_behind_placeholder(now, report),
+            None => pod.facts.main == MainContainer::Running,
+        };
+        pod.facts.role.is_some() && pod.facts.is_living() && is_member
+    };
+    let is_exempt = now.is_following() || now.followed_task() == Some(Task::Link);
+    now.wanted.shard.is_some() && !is_exempt && !now.seen.data.iter().any(serves)
 }

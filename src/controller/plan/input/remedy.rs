@@ -104,24 +104,24 @@ fn bounds(wanted: &Requirements) -> Option<&GrowTo> {
 }
 
 /// How to give the servers a higher memory limit.
-pub(super) fn more_memory(wanted: &Requirements) -> String {
+pub(crate) fn more_memory(wanted: &Requirements) -> String {
     let limit = wanted.sizing.as_ref().and_then(|it| it.limit);
     Growable::Memory.raise(limit, bounds(wanted))
 }
 
 /// How to expand volumes of this capacity.
-pub(super) fn more_storage(wanted: &Requirements, capacity: Option<u64>) -> String {
+pub(crate) fn more_storage(wanted: &Requirements, capacity: Option<u64>) -> String {
     Growable::Storage.raise(capacity, bounds(wanted))
 }
 
 /// Whether the spec has a `maxmemory` directive, which then does not follow the memory limit.
-pub(super) fn sets_max_memory(wanted: &Requirements) -> bool {
+pub(crate) fn sets_max_memory(wanted: &Requirements) -> bool {
     let mut custom = wanted.sizing.iter().flat_map(|it| &it.custom);
     custom.any(|it| *it == "maxmemory")
 }
 
 /// How to raise `maxmemory`.
-pub(super) fn more_max_memory(wanted: &Requirements) -> String {
+pub(crate) fn more_max_memory(wanted: &Requirements) -> String {
     if sets_max_memory(wanted) {
         "raise the maxmemory directive, to at most half of the memory limit".to_owned()
     } else {
@@ -130,7 +130,7 @@ pub(super) fn more_max_memory(wanted: &Requirements) -> String {
 }
 
 /// How to leave more of the memory limit to forks and buffers.
-pub(super) fn more_headroom(wanted: &Requirements) -> String {
+pub(crate) fn more_headroom(wanted: &Requirements) -> String {
     let sizing = wanted.sizing.as_ref();
     let Some((sizing, limit)) = sizing.and_then(|it| Some((it, it.limit?))) else {
         return "set a memory request and limit of 2.5 times the data size in spec.pipeline.resources".to_owned();
@@ -188,7 +188,7 @@ pub(crate) fn in_values(message: &str, values: &str) -> String {
 }
 
 /// Directs advice to a shard's parent or to the Helm values, either of which would revert a change of the Pipeline.
-pub(super) fn adapted(wanted: &Requirements, message: &str) -> String {
+pub(crate) fn adapted(wanted: &Requirements, message: &str) -> String {
     let Some(shard) = &wanted.shard else {
         return in_values(message, &wanted.chart_values);
     };
@@ -198,7 +198,7 @@ pub(super) fn adapted(wanted: &Requirements, message: &str) -> String {
 }
 
 /// Applies [`adapted`] to every message.
-pub(super) fn adapt(wanted: &Requirements, status: &mut PipelineStatus) {
+pub(crate) fn adapt(wanted: &Requirements, status: &mut PipelineStatus) {
     let conditions = status.conditions.iter_mut().map(|it| &mut it.message);
     let others = status.phase_reason.iter_mut();
     for message in conditions.chain(others).chain(&mut status.waiting_for) {

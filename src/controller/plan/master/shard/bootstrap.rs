@@ -9,10 +9,6 @@
 
 use std::{collections::BTreeSet, net::SocketAddr};
 
-use super::{
-    start::is_starting,
-    topology::{self, Server, claims, forgettable, is_behind_placeholder},
-};
 use crate::{
     api::{
         FollowStage, REDIS_PORT, REDIS_TLS_PORT, image, label, rule::shard::OLD_SERVER,
@@ -22,10 +18,13 @@ use crate::{
         memory::Memory,
         observe::{DataPod, peer::Survey},
         plan::{
+            input::{
+                mode::Change,
+                topology::{self, Server, claims, forgettable, is_behind_placeholder, is_starting},
+                view::Situation,
+            },
             master::seeding::{PATIENCE, Seeding},
-            mode::Change,
             pods::disruption::removal,
-            situation::Situation,
             step::{Action, ApiRequest, DukeCommand, ServerCommand, Step, Verb},
         },
     },
