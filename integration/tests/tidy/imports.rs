@@ -17,18 +17,21 @@ const LAYERS: [&[&str]; 3] = [
     ],
     &[
         "controller::plan::step",
-        "controller::plan::mode",
-        "controller::plan::situation",
+        "controller::plan::input",
         "controller::plan::config",
         "controller::plan::pods",
         "controller::plan::master",
         "controller::plan::objects",
-        "controller::plan::backup",
-        "controller::plan::selection",
         "controller::plan::update",
+        "controller::plan::backup",
         "controller::plan::status",
+        "controller::plan::maintenance",
+        "controller::plan",
     ],
 ];
+
+/// The files that run the planner's stages together with `plan.rs`, and share its layer.
+const RUNNERS: [&str; 3] = ["halt", "route", "settled"];
 
 /// A module: the folder of its crate, and its path there.
 type Module = Vec<String>;
@@ -39,6 +42,14 @@ fn module(path: &str) -> Option<Module> {
     let parts = inside.split('/').filter(|part| *part != "lib");
     let module: Module = [home].into_iter().chain(parts).map(str::to_owned).collect();
     (!module.iter().any(|part| part == "tests")).then_some(module)
+}
+
+/// The text of every module in the repository.
+fn modules() -> BTreeMap<Module, String> {
+    let sources = sources().into_iter();
+    sources
+        .filter_map(|(path, text)| Some((module(path.to_str()?)?, text)))
+        .collect()
 }
 
 /// The paths that one `use` names: `a::{b, c::d}` has `a::b` and `a::c::d`.
@@ -77,7 +88,12 @@ fn target(from: &Module, path: &str, known: &BTreeMap<Module, String>) -> Option
     Some(at)
 }
 
-/// The files that each one uses, but for those around it and inside it.
+/// The operator's `plan.rs`.
+fn planner() -> Module {
+    ["", "controller", "plan"].map(str::to_owned).into()
+}
+
+/// The files that each one uses, except those inside it and around it. An import from `plan.rs` always counts.
 fn imports(known: &BTreeMap<Module, String>) -> BTreeMap<&Module, BTreeSet<Module>> {
     let of = |from: &Module, text: &str| {
         let text = text.replace("#[cfg(test)]\nuse ", "");
@@ -85,7 +101,7 @@ fn imports(known: &BTreeMap<Module, String>) -> BTreeMap<&Module, BTreeSet<Modul
         let trees = text.split("\nuse ").skip(1);
         let all = trees.flat_map(|rest| paths(rest.split(';').next().unwrap_or_default()));
         let used = all.filter_map(|path| target(from, &path, known));
-        used.filter(|to| !to.starts_with(from) && !from.starts_with(to))
+        used.filter(|to| !to.starts_with(from) && (!from.starts_with(to) || *to == planner()))
             .collect()
     };
     known
@@ -141,10 +157,8 @@ fn upward(known: &BTreeMap<Module, String>) -> Vec<String> {
 
 #[test]
 fn no_layer_imports_a_higher_one() {
-    let sources = sources().into_iter();
-    let known = sources.filter_map(|(path, text)| Some((module(path.to_str()?)?, text)));
     assert_none(
-        &upward(&known.collect()),
+        &upward(&modules()),
         "move the imported item to the lower layer, or pass it in",
     );
 }
@@ -161,11 +175,44 @@ fn an_upward_import_is_found() {
 }
 
 #[test]
+fn a_folder_of_the_planner_may_not_import_from_plan_rs() {
+    let files = [
+        ("src/controller/plan.rs", ""),
+        ("src/controller/plan/halt.rs", "\nuse super::Plan;"),
+        ("src/controller/plan/pods.rs", "\nuse super::Plan;"),
+    ];
+    let known = files.map(|(path, text)| (module(path).unwrap(), text.to_owned()));
+    assert_eq!(
+        upward(&known.into()),
+        ["controller::plan::pods imports controller::plan"]
+    );
+}
+
+#[test]
+fn every_folder_of_the_planner_has_a_layer() {
+    let mut found = BTreeSet::new();
+    for module in modules().keys() {
+        let folder = module
+            .strip_prefix(planner().as_slice())
+            .and_then(<[_]>::first);
+        found.extend(folder.cloned());
+    }
+    let listed = LAYERS[2]
+        .iter()
+        .filter_map(|layer| layer.strip_prefix("controller::plan::"));
+    assert_eq!(
+        found,
+        listed
+            .chain(RUNNERS)
+            .map(str::to_owned)
+            .collect::<BTreeSet<_>>()
+    );
+}
+
+#[test]
 fn no_file_leads_back_to_itself() {
-    let sources = sources().into_iter();
-    let known = sources.filter_map(|(path, text)| Some((module(path.to_str()?)?, text)));
     assert_none(
-        &circular(&known.collect()),
+        &circular(&modules()),
         "move what both need into a file of its own",
     );
 }
