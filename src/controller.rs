@@ -165,7 +165,11 @@ fn reaches(all: &[Arc<Groups>]) -> Option<bool> {
     let mut asked = Vec::new();
     for groups in all {
         let groups = groups.lock().unwrap_or_else(PoisonError::into_inner);
-        asked.extend(groups.values().filter_map(|it| it.memory().is_in_reach));
+        asked.extend(
+            groups
+                .values()
+                .filter_map(|it| it.memory().observations.is_in_reach),
+        );
     }
     let (reached, missed): (Vec<bool>, Vec<bool>) = asked.into_iter().partition(|it| *it);
     (reached.len() + missed.len() > 0).then_some(reached.len() >= missed.len())
@@ -354,15 +358,15 @@ impl Reconciler for Context {
 
     async fn reconcile(&self, key: &NamespacedName) -> Result<Action, Error> {
         let action = Box::pin(pass(key, self)).await?;
-        group(&self.groups, key).memory().failed_passes = 0;
+        group(&self.groups, key).memory().outcomes.failed_passes = 0;
         Ok(action)
     }
 
     fn count_failure(&self, key: &NamespacedName, _: &Error) -> u32 {
         let group = group(&self.groups, key);
         let mut memory = group.memory();
-        memory.failed_passes = memory.failed_passes.saturating_add(1);
-        memory.failed_passes
+        memory.outcomes.failed_passes = memory.outcomes.failed_passes.saturating_add(1);
+        memory.outcomes.failed_passes
     }
 
     fn note_change(&self, key: &NamespacedName) {

@@ -78,10 +78,10 @@ impl Reply {
     fn record(self, step: &Step, memory: &mut Memory, at: Instant) {
         match (self, step.action.object()) {
             (Self::Rewritten(fields), Some(object)) => {
-                memory.baselines.note_response(object.id(), fields);
+                memory.objects.baselines.note_response(object.id(), fields);
             }
             (Self::Rewritten(_), None) => {}
-            (Self::Admission(key, verdict), _) => memory.admissions.record(&key, verdict, at),
+            (Self::Admission(key, verdict), _) => memory.pods.admissions.record(&key, verdict, at),
         }
     }
 }
@@ -285,13 +285,17 @@ fn forget_refusals(memory: &mut Memory, steps: &[Step]) {
         .iter()
         .filter_map(|step| Some(step.action.request()?.0))
         .collect();
-    memory.refusals.retain(|target, _| asked.contains(target));
+    memory
+        .outcomes
+        .refusals
+        .retain(|target, _| asked.contains(target));
 }
 
 /// Whether a request was refused so recently that it is not repeated yet.
 fn has_to_wait(step: &Step, memory: &Memory, at: Instant) -> bool {
     step.action.request().is_some_and(|(target, content)| {
         memory
+            .outcomes
             .refusals
             .get(&target)
             .is_some_and(|refusal| refusal.content == content && at < refusal.until)
@@ -302,7 +306,7 @@ fn has_to_wait(step: &Step, memory: &Memory, at: Instant) -> bool {
 /// gone is none.
 fn waits_for_good(step: &Step, memory: &Memory) -> bool {
     let target = step.action.request().map(|(target, _)| target);
-    let refusal = target.and_then(|target| memory.refusals.get(&target));
+    let refusal = target.and_then(|target| memory.outcomes.refusals.get(&target));
     let is_certain = refusal.is_none_or(|refusal| refusal.message.is_some());
     step.action.is_foundation() && (is_certain || !is_label(step))
 }

@@ -14,17 +14,17 @@ use kube::ResourceExt as _;
 
 use self::{encryption::Wish, objects::Routing, passwords::KnownPasswords};
 use super::{
-    client_access::{Login, binding::Bindings, overwritten::PasswordHistory},
+    client_access::Login,
     observe::{self, PodFacts, Questions},
     plan::{
-        input::{Requirements, config::ConfigFile, credentials::PasswordStatus, mode::Activity},
+        input::{Requirements, config::ConfigFile, mode::Activity},
         master::follow::timers,
     },
     resolve::{Defaults, lifecycle::keep_pinned_template, resolve},
 };
 use crate::{
     api::{
-        self, Durability, ExporterSpec, IssuerRef, Pipeline, PipelineSpec,
+        ExporterSpec, IssuerRef, Pipeline, PipelineSpec,
         access::ClientAccess,
         directive, discovery,
         label::{self, Component},
@@ -33,7 +33,14 @@ use crate::{
         shard::Shard,
     },
     certificate::Authority,
-    controller::plan::input::{backup, maintenance, pods::OnePod, sizing},
+    controller::plan::input::{
+        DiscoveryRequirements, MasterRequirements, StatusRequirements, backup,
+        config::ConfigRequirements,
+        credentials::CredentialsRequirements,
+        maintenance,
+        pods::{OnePod, PodsRequirements},
+        sizing,
+    },
     kubernetes::{
         ownership::{Owner, Ownership},
         store::Caches,
@@ -142,14 +149,14 @@ impl DesiredState {
         let resolved = match objection.map_or(resolved, Err) {
             Ok(resolved) => with_pinned_template(resolved, pipeline, caches),
             Err(errors) => {
+                let plain = plain(pipeline, caches, defaults, &names);
+                let mut wanted = without_spec(pipeline, caches, names);
+                wanted.config.encryption = encryption.wish;
+                wanted.credentials.passwords = status;
                 return Err(Box::new(InvalidSpec {
                     lost,
-                    plain: plain(pipeline, caches, defaults, &names),
-                    wanted: Requirements {
-                        encryption: encryption.wish,
-                        passwords: status,
-                        ..without_spec(pipeline, caches, names)
-                    },
+                    plain,
+                    wanted,
                     credentials,
                     errors,
                     routing,
@@ -164,16 +171,18 @@ impl DesiredState {
         };
         let logins = logins::of(caches, &resolved, &present, kept, now);
         let before = live_directives(caches, namespace, &names);
+        let mut wanted = wanted(pipeline, &resolved, &before, encryption.wish);
+        wanted.credentials = CredentialsRequirements {
+            passwords: status,
+            clients: Some(logins.clients.clone()),
+            users: logins.users,
+            history: logins.history,
+            binding: resolved.binding,
+            bindings: logins.bindings,
+        };
+        wanted.status.defaults = applied;
         Ok(Self {
-            wanted: Requirements {
-                passwords: status,
-                clients: Some(logins.clients.clone()),
-                users: logins.users,
-                history: logins.history,
-                bindings: logins.bindings,
-                defaults: applied,
-                ..wanted(pipeline, &resolved, &before, encryption.wish)
-            },
+            wanted,
             credentials,
             lost,
             authority: encryption.authority,
@@ -244,6 +253,7 @@ impl DesiredState {
             credentials: self.credentials.clone(),
             config_keys: self
                 .wanted
+                .config
                 .live
                 .keys()
                 .cloned()
@@ -257,7 +267,13 @@ impl DesiredState {
                         .map(|_| timers::NODE_TIMEOUT.to_owned()),
                 )
                 .chain(directive::OF_LAST_SNAPSHOT.map(str::to_owned))
-                .chain(self.wanted.encryption.iter().flat_map(Wish::directives))
+                .chain(
+                    self.wanted
+                        .config
+                        .encryption
+                        .iter()
+                        .flat_map(Wish::directives),
+                )
                 .chain(
                     self.is_being_changed
                         .then(|| node::MASTER_PASSWORD.to_owned()),
@@ -276,6 +292,7 @@ impl InvalidSpec {
             credentials: self.credentials.clone(),
             config_keys: self
                 .wanted
+                .config
                 .encryption
                 .iter()
                 .flat_map(Wish::directives)
@@ -357,39 +374,47 @@ pub(super) fn wanted(
     let quorum = u32::from(duke.quorum);
     Requirements {
         names: resolved.names.clone(),
-        maintenance: maintenance::Request::of(pipeline, resolved),
-        warnings: super::resolve::warning::of(pipeline),
-        defaults: None,
         data: resolved.data.replicas,
         dukes,
-        quorum: (quorum != dukes / 2 + 1).then_some(quorum),
-        live,
-        file: ConfigFile {
-            text,
-            live: own.into_iter().collect::<Vec<_>>().join(" "),
-        },
-        duke_settings: duke_settings.collect(),
-        durability: resolved.durability,
-        has_default_durability: pipeline.spec.durability.is_none(),
-        persists: resolved.data.persists(),
-        lifecycle: resolved.lifecycle.clone(),
         backup: backup::Request::of(resolved),
-        sizing: Some(sizing::Request::of(&resolved.data)),
-        passwords: PasswordStatus::default(),
-        clients: None,
-        users: BTreeMap::new(),
-        history: PasswordHistory::default(),
-        binding: resolved.binding,
-        bindings: Bindings::default(),
-        follow: resolved.follow.clone(),
         shard: resolved.shard.clone(),
-        chart_values: chart_values(pipeline),
+        maintenance: maintenance::Request::of(pipeline, resolved),
         activity: Activity::default(),
-        external: external::wanted(resolved),
-        external_delay: external::delay(pipeline),
-        hostnames: discovery::request::Request::of(pipeline),
-        one_pod: (dukes == 0).then(|| OnePod::of(pipeline)),
-        encryption,
+        config: ConfigRequirements {
+            live,
+            file: ConfigFile {
+                text,
+                live: own.into_iter().collect::<Vec<_>>().join(" "),
+            },
+            duke_settings: duke_settings.collect(),
+            sizing: Some(sizing::Request::of(&resolved.data)),
+            encryption,
+        },
+        credentials: CredentialsRequirements {
+            binding: resolved.binding,
+            ..CredentialsRequirements::default()
+        },
+        discovery: DiscoveryRequirements {
+            external: external::wanted(resolved),
+            external_delay: external::delay(pipeline),
+            hostnames: discovery::request::Request::of(pipeline),
+        },
+        pods: PodsRequirements {
+            one_pod: (dukes == 0).then(|| OnePod::of(pipeline)),
+            persists: resolved.data.persists(),
+            lifecycle: resolved.lifecycle.clone(),
+        },
+        master: MasterRequirements {
+            quorum: (quorum != dukes / 2 + 1).then_some(quorum),
+            durability: resolved.durability,
+            has_default_durability: pipeline.spec.durability.is_none(),
+            follow: resolved.follow.clone(),
+        },
+        status: StatusRequirements {
+            chart_values: chart_values(pipeline),
+            warnings: super::resolve::warning::of(pipeline),
+            defaults: None,
+        },
     }
 }
 
@@ -437,43 +462,15 @@ fn without_spec(pipeline: &Pipeline, caches: &Caches, names: Names) -> Requireme
     let data = stateful_set.and_then(|live| u16::try_from(live.spec.replicas?).ok());
     let deployment = caches.deployments.get(namespace, &names.duke());
     let dukes = deployment.and_then(|live| u32::try_from(live.spec.replicas?).ok());
-    Requirements {
-        names,
-        maintenance: maintenance::Request::default(),
-        warnings: Vec::new(),
-        defaults: None,
-        data: data.unwrap_or(1).max(1),
-        dukes: dukes.unwrap_or(1).max(1),
-        quorum: None,
-        live: BTreeMap::new(),
-        file: ConfigFile::default(),
-        duke_settings: BTreeMap::new(),
-        durability: Durability::Async,
-        has_default_durability: false,
-        persists: false,
-        lifecycle: api::Lifecycle::default(),
-        sizing: None,
-        backup: None,
-        passwords: PasswordStatus::default(),
-        clients: None,
-        users: BTreeMap::new(),
-        history: PasswordHistory::default(),
-        binding: true,
-        bindings: Bindings::default(),
-        follow: api::follow::Request::default(),
-        shard: pipeline
-            .spec
-            .shard
-            .clone()
-            .map(|spec| Shard { spec: *spec }),
-        chart_values: chart_values(pipeline),
-        activity: Activity::default(),
-        external: Vec::new(),
-        external_delay: external::delay(pipeline),
-        hostnames: None,
-        one_pod: None,
-        encryption: None,
-    }
+    let mut wanted = Requirements::new(names, data.unwrap_or(1).max(1), dukes.unwrap_or(1).max(1));
+    wanted.shard = pipeline
+        .spec
+        .shard
+        .clone()
+        .map(|spec| Shard { spec: *spec });
+    wanted.discovery.external_delay = external::delay(pipeline);
+    wanted.status.chart_values = chart_values(pipeline);
+    wanted
 }
 
 /// The same Pipeline with nothing in its spec but what its slices show: whether there are exporters.

@@ -44,7 +44,7 @@ pub(super) async fn pass(key: &NamespacedName, context: &Context) -> Result<Acti
     let mut may_be_poll = true;
     loop {
         let switched = group.switched().take();
-        let is_unresponsive = group.memory().is_unresponsive;
+        let is_unresponsive = group.memory().observations.is_unresponsive;
         let is_poll =
             std::mem::take(&mut may_be_poll) && !is_unresponsive && group.snapshot().is_some();
         let turns = if is_unresponsive {
@@ -399,7 +399,7 @@ impl Pass<'_> {
 
     fn expect_backups(&self, wanted: &Requirements) {
         let backup = wanted.backup.as_ref();
-        let backup = backup.filter(|_| !wanted.lifecycle.hibernated);
+        let backup = backup.filter(|_| !wanted.pods.lifecycle.hibernated);
         let age_max = backup.and_then(|it| Some(it.age_max?.as_secs()));
         self.context
             .metrics
@@ -429,9 +429,9 @@ impl Pass<'_> {
         let mut seen = observe::ask_all(seen, connections, questions).await;
         {
             let mut memory = self.group.memory();
-            memory.is_in_reach = seen.is_in_reach();
-            memory.is_unresponsive = seen.has_timeouts();
-            memory.note_old_pods(&seen);
+            memory.observations.is_in_reach = seen.is_in_reach();
+            memory.observations.is_unresponsive = seen.has_timeouts();
+            memory.objects.note_old_pods(&seen);
             memory.mark_older_claims(&mut seen, &Names::new(&self.key.1));
         }
         if seen.anyone_answers() {
@@ -439,7 +439,7 @@ impl Pass<'_> {
         }
         // A pod that times out may mean a failover, which must not wait for the API server.
         let client = (!seen.has_timeouts()).then_some(&self.context.client);
-        let mut zones = self.group.memory().zones.clone();
+        let mut zones = self.group.memory().observations.zones.clone();
         let mut pods: Vec<_> = seen.data.iter_mut().map(|pod| &mut pod.facts).collect();
         pods.extend(seen.dukes.iter_mut().map(|pod| &mut pod.facts));
         Box::pin(zones.fill(
@@ -450,7 +450,7 @@ impl Pass<'_> {
             seen.at,
         ))
         .await;
-        self.group.memory().zones = zones;
+        self.group.memory().observations.zones = zones;
         let survey = plan::master::shard::join::survey(wanted, &seen, &self.group.memory());
         if let Some(survey) = survey {
             Box::pin(seen.peers.ask(caches, &self.key.0, survey)).await;
@@ -468,10 +468,12 @@ impl Pass<'_> {
         mut seen: Observation,
         credentials: Option<&Credentials>,
     ) -> Observation {
-        let mut incidents = self.group.memory().incidents.clone();
+        let mut incidents = self.group.memory().observations.incidents.clone();
         incidents.refresh(&seen, credentials).await;
-        self.group.memory().incidents = incidents;
-        if wanted.durability == Durability::Synchronous || seen.gate_file(&wanted.names).is_some() {
+        self.group.memory().observations.incidents = incidents;
+        if wanted.master.durability == Durability::Synchronous
+            || seen.gate_file(&wanted.names).is_some()
+        {
             seen.gates = Box::pin(observe::gate::ask(&seen, credentials)).await;
         }
         let stage = seen.one_pod_stage(&wanted.names);
@@ -480,7 +482,7 @@ impl Pass<'_> {
                 Box::pin(observe::one_pod::ask_agent(&seen, credentials)).await;
         }
         let node = seen.first_pod().and_then(|pod| pod.facts.node.clone());
-        if let Some(node) = node.filter(|_| wanted.one_pod.is_some()) {
+        if let Some(node) = node.filter(|_| wanted.pods.one_pod.is_some()) {
             let (hosts, client) = (&self.context.nodes.hosts, &self.context.client);
             seen.one_pod.host = Box::pin(hosts.state(client, &node, seen.at)).await;
             let (caches, namespace) = (&self.context.caches, &self.key.0);
@@ -499,7 +501,7 @@ impl Pass<'_> {
             seen.waiting_movers(),
         );
         let subjects = [own.as_slice(), movers.as_slice()].concat();
-        let known = std::mem::take(&mut self.group.memory().warnings);
+        let known = std::mem::take(&mut self.group.memory().observations.warnings);
         if subjects.is_empty() {
             return seen;
         }
@@ -508,7 +510,7 @@ impl Pass<'_> {
         let known = warning::ask(client, namespace, &subjects, &known, seen.at).await;
         seen.warnings = warning::messages(&own, &known);
         seen.mover_warnings = warning::messages(&movers, &known);
-        self.group.memory().warnings = known;
+        self.group.memory().observations.warnings = known;
         seen
     }
 
@@ -518,7 +520,7 @@ impl Pass<'_> {
         if nodes.is_empty() {
             return seen;
         }
-        let known = self.group.memory().kubelets.clone();
+        let known = self.group.memory().observations.kubelets.clone();
         let fresh = known
             .as_ref()
             .filter(|known| known.answers(&nodes, seen.at));
@@ -527,7 +529,7 @@ impl Pass<'_> {
         } else {
             let found = observe::ask_kubelets(&self.context.client, &nodes).await;
             let inquiry = Inquiry::of(found.clone(), known.as_ref(), Instant::now());
-            self.group.memory().kubelets = Some(inquiry);
+            self.group.memory().observations.kubelets = Some(inquiry);
             found
         };
         seen
@@ -659,11 +661,11 @@ impl Pass<'_> {
             .resource_version
             .as_deref()
             .unwrap_or_default();
-        let mut unkept = self.group.memory().unkept.clone();
+        let mut unkept = self.group.memory().outcomes.unkept.clone();
         let before = self.pipeline.status.clone().unwrap_or_default();
         let written = report::write_status(executor, &before, version, plan, &mut unkept);
         let written = Box::pin(written).await;
-        self.group.memory().unkept = unkept;
+        self.group.memory().outcomes.unkept = unkept;
         written.map_err(|source| Error::Report { source })
     }
 

@@ -201,7 +201,15 @@ fn plan_objects(
         memory,
         |now, selection, config, input, memory| {
             let sized = growth::size::apply(selection.size, renderer.render(&input));
-            let writes = Writes::plan(now, sized, &selection.sizing, &config.hostnames, memory);
+            let writes = Writes::plan(
+                now,
+                sized,
+                &selection.sizing,
+                &config.hostnames,
+                &mut memory.objects,
+                &mut memory.pods,
+                &memory.outcomes,
+            );
             settled = Settled::of(input, selection.size, &writes);
             Ok::<_, Infallible>(writes)
         },
@@ -239,25 +247,45 @@ fn stages<E>(
         &mut Memory,
     ) -> Result<Writes, E>,
 ) -> Result<Plan, E> {
-    memory.admissions.forget_unused();
+    memory.pods.admissions.forget_unused();
     // Mode
-    let selection = Selection::of(wanted, seen, memory);
+    let selection = Selection::of(
+        wanted,
+        seen,
+        &mut memory.config,
+        &mut memory.pods,
+        &memory.observations,
+    );
     let (now, sizing) = (&Situation::of(&selection.wanted, seen), &selection.sizing);
     // Master
-    let master = Master::plan(now, memory);
+    let master = Master::plan(now, &mut memory.master, &memory.outcomes);
     let (switchover, awaited_switchover, switched) = master.switchover.parts();
     // Configuration
-    let config = Config::plan(now, memory);
+    let config = Config::plan(now, &mut memory.config, &memory.outcomes);
     // Objects
     let candidate = Candidate::select(now, &selection, &master, &config, memory);
     let input = render_input(now, &selection, &master, &config, &candidate);
     let writes = objects(now, &selection, &config, input, memory)?;
     // Pods
-    let update = Update::plan(now, &selection, candidate, &master, &writes, memory);
+    let update = Update::plan(
+        now,
+        &selection,
+        candidate,
+        &master,
+        &writes,
+        &mut memory.pods,
+        &memory.outcomes,
+    );
     let (replacement, awaited_pod) = update.roll.parts();
     let growth = plan_growth(now, &selection, &writes, memory);
     // Backups
-    let backup = backup::settle(now, &writes.changes, memory);
+    let backup = backup::settle(
+        now,
+        &writes.changes,
+        &mut memory.backup,
+        &mut memory.objects,
+        &memory.outcomes,
+    );
     // Status
     let mut waiting_for = master.waiting_for();
     waiting_for.extend(awaited_pod.into_iter().chain(awaited_switchover));
@@ -283,19 +311,19 @@ fn stages<E>(
         backup: &backup,
         waiting_for,
     };
-    memory.exhaustion.update(now.seen);
+    memory.status.exhaustion.update(now.seen);
     let mut status = status::status(now, &decisions, memory);
     status.maintenance = maintenance::plan(now, !writes.behind.is_empty(), &growth, &mut status);
     remedy::adapt(now.wanted, &mut status);
-    status::failover::remember(now, memory);
+    status::failover::remember(now, &mut memory.status);
 
     // Steps: what routes clients comes first.
-    let renewals = renewal::steps(now, &writes.changes, memory);
+    let renewals = renewal::steps(now, &writes.changes, &mut memory.objects);
     let mut steps = master::redirect::steps(now);
     steps.extend(writes.changes.slices);
     steps.extend(one_pod::delay_stop(now));
     steps.extend(
-        shard::start::label(now, memory)
+        shard::start::label(now, &mut memory.master)
             .into_iter()
             .chain(update.marks),
     );
@@ -311,7 +339,12 @@ fn stages<E>(
     // Renewals change the resource versions of pods, on which deletions are conditional.
     steps.extend(renewals.into_iter().chain(backup.steps).chain(update.steps));
     steps.extend(claim_steps(now).into_iter().chain(writes.holds.dry_runs));
-    steps.extend(update::reschedule_duke(now, memory, steps.is_empty()));
+    steps.extend(update::reschedule_duke(
+        now,
+        &mut memory.pods,
+        &mut memory.master,
+        steps.is_empty(),
+    ));
     steps.extend(growth.steps);
     check(now, &steps);
     let pause = requeue(now, &steps, &status, memory);
@@ -335,7 +368,7 @@ fn claim_steps(now: &Situation<'_>) -> Vec<Step> {
 
 /// Whether a write would change the stored status. An older CRD may prune fields.
 fn is_due(status: &PipelineStatus, seen: &Observation, memory: &Memory) -> bool {
-    let mut unkept = memory.unkept.iter();
+    let mut unkept = memory.outcomes.unkept.iter();
     *status != seen.status && !unkept.any(|it| it.is_futile(&seen.status, status))
 }
 
@@ -347,7 +380,15 @@ fn plan_growth(
 ) -> Growth {
     let is_rewritten = writes.stateful_set().is_some();
     let backup_bytes = master::follow::backup_bytes(now);
-    Growth::plan(now, selection.size, is_rewritten, backup_bytes, memory)
+    Growth::plan(
+        now,
+        selection.size,
+        is_rewritten,
+        backup_bytes,
+        &mut memory.pods,
+        &memory.observations,
+        &memory.outcomes,
+    )
 }
 
 /// Makes every test of a plan also test that its concerns asked the mode.
@@ -408,7 +449,7 @@ fn requeue(
 ) -> Duration {
     let mut recorded = status.data_nodes.iter();
     let is_waiting = now.seen.switchover.is_some()
-        || memory.departure.is_some()
+        || memory.master.departure.is_some()
         || recorded.any(|node| seeding::record::is_awaited(now, node));
     let is_at_rest = match status.phase {
         Some(Phase::Hibernated) => true,
@@ -442,7 +483,7 @@ pub fn announce(
     if is_managed && now.agreed.is_some_and(|agreed| agreed.epoch > recorded) {
         let slices = renderer.render_slices(&roles::endpoints(&now));
         steps = master::redirect::steps(&now);
-        steps.extend(objects::changes(slices, seen, memory).slices);
+        steps.extend(objects::changes(slices, seen, &mut memory.objects, &memory.outcomes).slices);
         steps.extend(roles::label(&now));
     }
     Plan {

@@ -118,7 +118,7 @@ impl Reconciler for Router {
         }
         let _turn = self.0.unresponsive_turns.acquire().await;
         let pause = Box::pin(check(key, &self.0, &group)).await?;
-        group.memory().failed_passes = 0;
+        group.memory().outcomes.failed_passes = 0;
         Ok(pause.map_or_else(Action::await_change, Action::requeue))
     }
 

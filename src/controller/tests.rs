@@ -277,7 +277,11 @@ async fn what_could_not_be_put_back_is_tried_again() {
     let context = operator(&api);
     api.fail(api.requests().len(), Fault::Refused);
     pass(&key(), &context).await.unwrap_err();
-    group(&context.groups, &key()).memory().refusals.clear();
+    group(&context.groups, &key())
+        .memory()
+        .outcomes
+        .refusals
+        .clear();
     settle(&context, &api).await;
     assert_eq!(api.objects()[path]["spec"], wanted);
 }

@@ -20,10 +20,10 @@ fn record_refusal(memory: &mut Memory, action: &Action, error: Option<&Error>, a
         return;
     };
     let Some(error) = error else {
-        memory.refusals.remove(&target);
+        memory.outcomes.refusals.remove(&target);
         return;
     };
-    let before = memory.refusals.get(&target);
+    let before = memory.outcomes.refusals.get(&target);
     let failures = before
         .filter(|refusal| refusal.content == content)
         .map_or(0, |refusal| refusal.failures)
@@ -51,7 +51,7 @@ fn record_refusal(memory: &mut Memory, action: &Action, error: Option<&Error>, a
         message: is_news.then(|| error.in_full()),
         is_foreign,
     };
-    memory.refusals.insert(target, refusal);
+    memory.outcomes.refusals.insert(target, refusal);
 }
 
 /// Keeps in mind what a step's outcome means for the next pass.
@@ -60,23 +60,25 @@ pub(super) fn record_outcome(memory: &mut Memory, step: &Step, error: Option<&Er
     record_refusal(memory, action, error, at);
     match action {
         Action::Duke(_, DukeCommand::FailOver { from, to }) => {
-            memory.failover_asked = Some(at);
+            memory.outcomes.failover_asked = Some(at);
             if error.is_none() {
-                let before = memory.accepted_move.take();
+                let before = memory.outcomes.accepted_move.take();
                 let before = before.filter(|before| before.is_repeated_by(*from, at));
-                memory.accepted_move = Some(AcceptedMove {
+                memory.outcomes.accepted_move = Some(AcceptedMove {
                     from: *from,
                     why: why.clone(),
                     at,
                     attempts: before.map_or(0, |before| before.attempts).saturating_add(1),
                 });
             }
-            if let Some(order) = memory.switchover.as_mut().filter(|_| to.is_some()) {
+            if let Some(order) = memory.master.switchover.as_mut().filter(|_| to.is_some()) {
                 order.asked = true;
                 order.refusal = error.map(Error::in_full);
             }
         }
-        Action::Server(node, ServerCommand::SetTls { .. }) => memory.note_told_of_tls(*node, at),
+        Action::Server(node, ServerCommand::SetTls { .. }) => {
+            memory.outcomes.note_told_of_tls(*node, at)
+        }
         Action::Server(_, ServerCommand::SetUser { run_id, name, user }) => {
             let refusal = error.and_then(refused_rule);
             record_rights(memory, Setting::of_user(run_id, name), user, refusal);
@@ -96,7 +98,7 @@ pub(super) fn record_outcome(memory: &mut Memory, step: &Step, error: Option<&Er
             record_attempt(memory, setting, value, error);
         }
         Action::Api(ApiRequest::Apply(object) | ApiRequest::Create(object)) if error.is_none() => {
-            memory.note_written(object.id(), object.hash());
+            memory.objects.note_written(object.id(), object.hash());
         }
         Action::Api(_) | Action::Server(..) | Action::Duke(..) => {}
     }
@@ -110,7 +112,7 @@ fn record_attempt(memory: &mut Memory, setting: Setting, value: &str, error: Opt
             value: value.to_owned(),
             refusal: refusal.flatten(),
         };
-        memory.attempts.insert(setting, tried);
+        memory.outcomes.attempts.insert(setting, tried);
     }
 }
 
@@ -148,13 +150,17 @@ fn record_rights(
     let value = user.revision();
     if let Some(words) = refusal {
         let refusal = Some(words.to_owned());
-        memory.attempts.insert(setting, Attempt { value, refusal });
+        memory
+            .outcomes
+            .attempts
+            .insert(setting, Attempt { value, refusal });
     } else if memory
+        .outcomes
         .attempts
         .get(&setting)
         .is_some_and(|tried| tried.value == value)
     {
-        memory.attempts.remove(&setting);
+        memory.outcomes.attempts.remove(&setting);
     }
 }
 
@@ -188,9 +194,9 @@ mod tests {
             Some("unknown"),
         );
         record_rights(&mut memory, setting.clone(), &user("+@read"), None);
-        assert!(memory.attempts.contains_key(&setting));
+        assert!(memory.outcomes.attempts.contains_key(&setting));
         record_rights(&mut memory, setting.clone(), &user("+@raed"), None);
-        assert!(!memory.attempts.contains_key(&setting));
+        assert!(!memory.outcomes.attempts.contains_key(&setting));
     }
 
     #[test]
@@ -216,7 +222,7 @@ mod tests {
                 error,
                 begun + backoff::LONGEST * minutes,
             );
-            memory.accepted_move.as_ref().unwrap().attempts
+            memory.outcomes.accepted_move.as_ref().unwrap().attempts
         };
         let refusal = Error::NoCredentials { step: "FailOver" };
         assert_eq!(attempts(1, 0, None), 1);
@@ -229,10 +235,8 @@ mod tests {
     #[test]
     fn what_came_of_a_person_s_order_is_kept_in_mind() {
         let (at, node) = (Instant::now(), SocketAddr::from(([10, 0, 0, 2], 6379)));
-        let mut memory = Memory {
-            switchover: Some(SwitchoverOrder::new("pipeline-tea-1", at)),
-            ..Memory::default()
-        };
+        let mut memory = Memory::default();
+        memory.master.switchover = Some(SwitchoverOrder::new("pipeline-tea-1", at));
         let step = |to| {
             let action = Action::Duke(node, DukeCommand::FailOver { from: node, to });
             Step::new(action, "it has to go")
@@ -240,15 +244,15 @@ mod tests {
         let refusal = Error::NoCredentials { step: "FailOver" };
         let mut after = |to, error: Option<&Error>| {
             record_outcome(&mut memory, &step(to), error, at);
-            let order = memory.switchover.clone().unwrap();
+            let order = memory.master.switchover.clone().unwrap();
             (order.asked, order.refusal.is_some())
         };
         // A roll moves the master, too.
         assert_eq!(after(None, Some(&refusal)), (false, false));
         assert_eq!(after(Some(node), Some(&refusal)), (true, true));
         assert_eq!(after(Some(node), None), (true, false));
-        assert_eq!(memory.failover_asked, Some(at));
-        let accepted = memory.accepted_move.unwrap();
+        assert_eq!(memory.outcomes.failover_asked, Some(at));
+        let accepted = memory.outcomes.accepted_move.unwrap();
         assert_eq!((accepted.from, &*accepted.why), (node, "it has to go"));
     }
 }

@@ -63,7 +63,7 @@ impl Executor<'_> {
 
     async fn create(&self, object: &Object, memory: &Memory) -> Result<Deviations, Error> {
         let target = object.id().to_string();
-        let was_foreign = memory.is_foreign(&object.id());
+        let was_foreign = memory.outcomes.is_foreign(&object.id());
         match self.writer().create(object, was_foreign).await {
             Ok(Creation::Created(rewritten)) => Ok(rewritten),
             Ok(Creation::Adopted) => Ok(Deviations::default()),

@@ -8,7 +8,7 @@ use super::{
 };
 use crate::{
     api::{BackupStatus, ConditionType, Reason, Verdict},
-    controller::memory::Memory,
+    controller::memory::{BackupState, ObjectsState, Outcomes},
     kubernetes::kind::Kind,
 };
 
@@ -28,11 +28,17 @@ pub(crate) struct Outcome {
     pub(super) steps: Vec<Step>,
 }
 
-pub(super) fn settle(now: &Situation<'_>, changes: &Changes, memory: &mut Memory) -> Outcome {
+pub(super) fn settle(
+    now: &Situation<'_>,
+    changes: &Changes,
+    state: &mut BackupState,
+    objects_state: &mut ObjectsState,
+    outcomes: &Outcomes,
+) -> Outcome {
     // Each Job has a new name and is never written again.
-    memory.written.retain(|id, _| id.kind != Kind::Job);
+    objects_state.written.retain(|id, _| id.kind != Kind::Job);
     let mut outcome = Outcome {
-        steps: lost_node::steps(now, memory),
+        steps: lost_node::steps(now, state),
         ..Outcome::default()
     };
     let Some(request) = &now.wanted.backup else {
@@ -50,11 +56,11 @@ pub(super) fn settle(now: &Situation<'_>, changes: &Changes, memory: &mut Memory
     if now.mode().activity != Activity::Hibernating {
         // The archive's ranges depend on the held backups.
         let backups = Backups::observe(now, request, stored);
-        let archive = Archive::observe(now, request, stored, memory);
+        let archive = Archive::observe(now, request, stored, state);
         outcome
             .steps
             .extend(backups.steps(archive.as_ref(), changes));
-        outcome.verdicts.push(backups.verdict(memory));
+        outcome.verdicts.push(backups.verdict(outcomes));
         outcome.verdicts.extend(archive.map(|it| it.verdict));
         let restored = outdated::verdict(now, &outcome.verdicts);
         outcome.verdicts.extend(restored);

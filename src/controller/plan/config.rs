@@ -14,7 +14,7 @@ use super::{
     input::{mode::Change, view::Situation},
     step::Step,
 };
-use crate::controller::memory::Memory;
+use crate::controller::memory::{ConfigState, Memory, Outcomes};
 
 pub mod config_file;
 pub mod credentials;
@@ -37,14 +37,14 @@ pub(super) struct Config {
 }
 
 impl Config {
-    pub(super) fn plan(now: &Situation<'_>, memory: &mut Memory) -> Self {
-        let settings = settings::settle(now, memory);
+    pub(super) fn plan(now: &Situation<'_>, state: &mut ConfigState, outcomes: &Outcomes) -> Self {
+        let settings = settings::settle(now, outcomes);
         Self {
-            users: application::settle(now, memory),
+            users: application::settle(now, outcomes),
             restarts: config_file::restarts(now, &settings),
             hostnames: Hostnames::plan(now),
             rotation: rotation::read(now),
-            synchronous: Synchronous::plan(now, memory),
+            synchronous: Synchronous::plan(now, state),
             settings,
         }
     }

@@ -31,10 +31,10 @@ pub fn halt(
     why: Halt<'_>,
     memory: &mut Memory,
 ) -> Plan {
-    memory.admissions.forget_unused();
+    memory.pods.admissions.forget_unused();
     let halted = selection::halted(wanted, seen);
     let now = Situation::of(&halted, seen);
-    shard::join::remember(&now, memory);
+    shard::join::remember(&now, &mut memory.master);
     let unsupported = unsupported_pods(wanted, seen);
     let why = unsupported.as_deref().map_or(why, Halt::UnsupportedPods);
     let mut status = status::halted(&now, why, memory);
@@ -71,7 +71,7 @@ pub(crate) fn unsupported_pods(wanted: &Requirements, seen: &Observation) -> Opt
          Install the operator of commit e3b53e21, run kubectl pipeline restart {}, and upgrade again",
         names.pipeline()
     );
-    if wanted.persists && seen.data.iter().all(|it| it.facts.claim.is_some()) {
+    if wanted.pods.persists && seen.data.iter().all(|it| it.facts.claim.is_some()) {
         let [set, dukes] = [names.data(), names.duke()];
         message = format!(
             "{message}. If a short outage is acceptable, the group can instead restart from its volumes: \
@@ -96,8 +96,8 @@ fn serve(now: &Situation<'_>, renderer: &impl RenderSlices, memory: &mut Memory)
     let mut objects = renderer.render_slices(&roles::endpoints(now));
     objects.extend(kept.into_iter().filter(is_there));
     objects::retention::share_with_volumes(now, &mut objects);
-    let changes = objects::changes(objects, seen, memory);
-    let renewals = objects::renewal::steps(now, &changes, memory);
+    let changes = objects::changes(objects, seen, &mut memory.objects, &memory.outcomes);
+    let renewals = objects::renewal::steps(now, &changes, &mut memory.objects);
     let mut steps = changes.slices;
     steps.extend(roles::label(now));
     steps.extend(changes.others);

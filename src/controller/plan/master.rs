@@ -8,7 +8,7 @@ use super::{
     input::{mode::Change, view::Situation},
     step::Step,
 };
-use crate::controller::memory::Memory;
+use crate::controller::memory::{MasterState, Outcomes};
 
 pub mod data_loss;
 pub(crate) mod follow;
@@ -32,27 +32,27 @@ pub(super) struct Master<'a> {
 }
 
 impl<'a> Master<'a> {
-    pub(super) fn plan(now: &Situation<'a>, memory: &mut Memory) -> Self {
+    pub(super) fn plan(now: &Situation<'a>, state: &mut MasterState, outcomes: &Outcomes) -> Self {
         let mut follow = Follow::of(now);
-        shard::join::remember(now, memory);
+        shard::join::remember(now, state);
         if !now.may(Change::Master) {
-            return Self::hibernating(now, follow, memory);
+            return Self::hibernating(now, follow, state);
         }
         let order = follow.order(now);
-        let switchover = switchover::read(now, memory);
-        let seeding = follow.intercept(now, manual_failover::seed(now, memory, &order));
+        let switchover = switchover::read(now, state, outcomes);
+        let seeding = follow.intercept(now, manual_failover::seed(now, state, &order));
         Self {
             switchover,
-            seeding: shard::bootstrap::adapt(now, memory, seeding),
+            seeding: shard::bootstrap::adapt(now, state, seeding),
             follow,
             order,
         }
     }
 
     /// Refuses requests, which would otherwise take effect when the group wakes.
-    fn hibernating(now: &Situation<'a>, follow: Follow, memory: &mut Memory) -> Self {
-        seeding::remember(now, memory);
-        memory.switchover = None;
+    fn hibernating(now: &Situation<'a>, follow: Follow, state: &mut MasterState) -> Self {
+        seeding::remember(now, state);
+        state.switchover = None;
         let why = "the group is hibernated";
         let (order, target) = (now.seen.order.as_deref(), now.seen.switchover.as_deref());
         let order = order.map(|it| data_loss::refusal(it, why));

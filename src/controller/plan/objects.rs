@@ -16,7 +16,7 @@ use super::{
 use crate::{
     api::{label, names::Names},
     controller::{
-        memory::{Drift, Memory},
+        memory::{Drift, ObjectsState, Outcomes},
         observe::Observation,
     },
     kubernetes::kind::{Kind, Object, ObjectId},
@@ -75,19 +75,24 @@ impl Changes {
 
 /// Compares what is wanted with what is there.
 #[must_use]
-pub fn changes(wanted: Vec<Object>, seen: &Observation, memory: &mut Memory) -> Changes {
+pub fn changes(
+    wanted: Vec<Object>,
+    seen: &Observation,
+    state: &mut ObjectsState,
+    outcomes: &Outcomes,
+) -> Changes {
     let mut changes = Changes::default();
     for object in wanted {
-        if routes_foreign_service(&object, memory) {
+        if routes_foreign_service(&object, outcomes) {
             continue;
         }
         changes.wanted.insert(object.id());
         let kind = object.kind();
         if kind == Kind::EndpointSlice {
             let refreshes = refresh::steps(&object, seen);
-            changes.slices.extend(change(object, seen, memory));
+            changes.slices.extend(change(object, seen, state));
             changes.slices.extend(refreshes);
-        } else if let Some(step) = change(object, seen, memory) {
+        } else if let Some(step) = change(object, seen, state) {
             changes.touches_pods |= kind == Kind::StatefulSet;
             changes.others.push(step);
         }
@@ -96,11 +101,11 @@ pub fn changes(wanted: Vec<Object>, seen: &Observation, memory: &mut Memory) -> 
 }
 
 /// Whether a slice would send the clients of an unrelated Service to this group.
-fn routes_foreign_service(object: &Object, memory: &Memory) -> bool {
+fn routes_foreign_service(object: &Object, outcomes: &Outcomes) -> bool {
     let labels = object.meta().labels.as_ref();
     let service = labels.and_then(|it| it.get(label::SERVICE_NAME));
     service.is_some_and(|name| {
-        memory.is_foreign(&ObjectId {
+        outcomes.is_foreign(&ObjectId {
             kind: Kind::Service,
             name: name.clone(),
         })
@@ -108,10 +113,10 @@ fn routes_foreign_service(object: &Object, memory: &Memory) -> bool {
 }
 
 /// How an object has to be written, and why, if it has to.
-fn change(wanted: Object, seen: &Observation, memory: &mut Memory) -> Option<Step> {
+fn change(wanted: Object, seen: &Observation, state: &mut ObjectsState) -> Option<Step> {
     let id = wanted.id();
     if let Some(live) = seen.live.get(&id) {
-        let (cause, why) = difference(&wanted, live, memory, seen.at)?;
+        let (cause, why) = difference(&wanted, live, state, seen.at)?;
         let apply = Action::Api(ApiRequest::Apply(Box::new(wanted.over(live))));
         return Some(Step::new(apply, format!("{id} {why}")).caused_by(cause));
     }
@@ -154,7 +159,7 @@ fn what_changes(wanted: &Object, live: &Object) -> (Cause, String) {
 fn difference(
     wanted: &Object,
     live: &Object,
-    memory: &mut Memory,
+    state: &mut ObjectsState,
     now: Instant,
 ) -> Option<(Cause, String)> {
     if live.meta().deletion_timestamp.is_some() {
@@ -165,37 +170,37 @@ fn difference(
     if live.hash() != wanted.hash() {
         // Where clients are sent is never left wrong: that changes with every switch, back and forth, too.
         let is_urgent = id.kind == Kind::EndpointSlice;
-        if is_urgent || memory.written.get(&id).map(String::as_str) != Some(wanted.hash()) {
+        if is_urgent || state.written.get(&id).map(String::as_str) != Some(wanted.hash()) {
             return Some(what_changes(wanted, live));
         }
         let why = "was overwritten outside the operator".to_owned();
-        return memory
+        return state
             .may_repair(&id, "the whole object".to_owned(), now)
             .then_some((Cause::Drift, why));
     }
-    memory.written.insert(id.clone(), wanted.hash().to_owned());
+    state.written.insert(id.clone(), wanted.hash().to_owned());
     let version = (live.resource_version().to_owned(), wanted.hash().to_owned());
-    if memory.verified.get(&id) == Some(&version) && !has_open_drift(&id, memory) {
+    if state.verified.get(&id) == Some(&version) && !has_open_drift(&id, state) {
         return None;
     }
     // This version is put back once: what the API server itself writes differently from what was asked for must not be
     // written again and again.
-    memory.verified.insert(id.clone(), version);
-    let Some(field) = memory.baselines.drift(wanted, live) else {
-        memory.is_as_written(&id, now);
+    state.verified.insert(id.clone(), version);
+    let Some(field) = state.baselines.drift(wanted, live) else {
+        state.is_as_written(&id, now);
         return None;
     };
     let why = format!("was changed outside the operator in {field}");
-    memory
+    state
         .may_repair(&id, field, now)
         .then_some((Cause::Drift, why))
 }
 
 /// Whether a repair of the object is under way or postponed.
-fn has_open_drift(id: &ObjectId, memory: &Memory) -> bool {
+fn has_open_drift(id: &ObjectId, state: &ObjectsState) -> bool {
     let is_open =
         |drift: &Drift| drift.is_pending || (drift.is_contested() && drift.field.is_some());
-    memory.drifts.get(id).is_some_and(is_open)
+    state.drifts.get(id).is_some_and(is_open)
 }
 
 /// What keeps objects from being as they are wanted, as sentences.
@@ -213,18 +218,18 @@ pub struct Troubles {
 
 /// What keeps objects from being as they are wanted.
 #[must_use]
-pub fn troubles(changes: &Changes, memory: &Memory) -> Troubles {
+pub fn troubles(changes: &Changes, state: &ObjectsState, outcomes: &Outcomes) -> Troubles {
     let rewritten = changes.wanted.iter().filter_map(|id| {
-        let paths = memory.baselines.rewritten(id)?;
+        let paths = state.baselines.rewritten(id)?;
         Some(format!("admission control rewrote {paths} of {id}"))
     });
     let mut troubles = Troubles {
         rewritten: rewritten.collect(),
-        contested: contested(&changes.wanted, memory),
+        contested: contested(&changes.wanted, state),
         ..Troubles::default()
     };
     let is_object = |target: &str| changes.wanted.iter().any(|id| id.to_string() == target);
-    for (target, refusal) in &memory.refusals {
+    for (target, refusal) in &outcomes.refusals {
         // An error is news only as long as what it is about is still to be written.
         let is_past = is_object(target) && !changes.differs(target);
         // A refused resize falls back to a rolling update. Growth reports its own obstacles.
@@ -242,8 +247,8 @@ pub fn troubles(changes: &Changes, memory: &Memory) -> Troubles {
     troubles
 }
 
-fn contested(wanted: &BTreeSet<ObjectId>, memory: &Memory) -> Vec<String> {
-    memory
+fn contested(wanted: &BTreeSet<ObjectId>, state: &ObjectsState) -> Vec<String> {
+    state
         .drifts
         .iter()
         .filter(|(id, drift)| wanted.contains(id) && drift.is_contested())
@@ -274,10 +279,10 @@ fn mounts(names: &Names, kind: Kind) -> Vec<ObjectId> {
 
 /// Somebody else's object that pods of a kind would mount for ours.
 #[must_use]
-pub fn foreign_mount(names: &Names, kind: Kind, memory: &Memory) -> Option<ObjectId> {
+pub fn foreign_mount(names: &Names, kind: Kind, outcomes: &Outcomes) -> Option<ObjectId> {
     mounts(names, kind)
         .into_iter()
-        .find(|id| memory.is_foreign(id))
+        .find(|id| outcomes.is_foreign(id))
 }
 
 /// Owned objects that nothing wants any more; `wanted` are those that are rendered.
@@ -294,10 +299,14 @@ pub fn surplus(
     };
     let may_go = |id: &ObjectId, live: &Object| {
         if *id == binding {
-            return !requirements.binding;
+            return !requirements.credentials.binding;
         }
         live.downcast().is_some_and(is_binding)
-            && !requirements.bindings.logins.contains_key(&id.name)
+            && !requirements
+                .credentials
+                .bindings
+                .logins
+                .contains_key(&id.name)
     };
     seen.live
         .iter()
@@ -340,17 +349,17 @@ mod tests {
     #[test]
     fn what_was_wanted_before_and_is_again_is_written_without_delay() {
         let (one, other, now) = (rendered("a"), rendered("b"), Instant::now());
-        let mut memory = Memory::default();
-        memory.written.insert(one.id(), "a".to_owned());
+        let mut state = ObjectsState::default();
+        state.written.insert(one.id(), "a".to_owned());
         for _ in 0..20 {
-            // A write that this memory did not learn of, as right after a switch.
-            assert_eq!(difference(&other, &other, &mut memory, now), None);
-            let why = difference(&one, &other, &mut memory, now);
+            // A write that this state did not learn of, as right after a switch.
+            assert_eq!(difference(&other, &other, &mut state, now), None);
+            let why = difference(&one, &other, &mut state, now);
             assert_eq!(why.map(|(cause, _)| cause), Some(Cause::Routine));
-            memory.written.insert(one.id(), "a".to_owned());
+            state.written.insert(one.id(), "a".to_owned());
         }
         let often = (0..20).filter_map(|_| {
-            difference(&one, &other, &mut memory, now).map(|_| memory.note_written(one.id(), "a"))
+            difference(&one, &other, &mut state, now).map(|_| state.note_written(one.id(), "a"))
         });
         assert_eq!(often.count(), 3, "somebody else writes it");
     }
@@ -360,8 +369,8 @@ mod tests {
         let mut slice = k8s_openapi::api::discovery::v1::EndpointSlice::default();
         let service = (label::SERVICE_NAME.to_owned(), "pipeline-tea".to_owned());
         slice.metadata.labels = Some([service].into());
-        let (slice, mut memory) = (Object::EndpointSlice(Arc::new(slice)), Memory::default());
-        assert!(!routes_foreign_service(&slice, &memory));
+        let (slice, mut outcomes) = (Object::EndpointSlice(Arc::new(slice)), Outcomes::default());
+        assert!(!routes_foreign_service(&slice, &outcomes));
         let refusal = crate::kubernetes::backoff::Refusal {
             content: String::new(),
             failures: 1,
@@ -369,10 +378,10 @@ mod tests {
             message: None,
             is_foreign: true,
         };
-        memory
+        outcomes
             .refusals
             .insert("Service/pipeline-tea".to_owned(), refusal);
-        assert!(routes_foreign_service(&slice, &memory));
+        assert!(routes_foreign_service(&slice, &outcomes));
     }
 
     #[test]

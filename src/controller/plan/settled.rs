@@ -92,7 +92,8 @@ fn is_needed(id: &ObjectId, wanted: &Requirements) -> bool {
         Kind::CronJob | Kind::Deployment | Kind::StatefulSet => true,
         Kind::ConfigMap => id.name != names.duke(),
         Kind::Secret => {
-            id.name == names.binding_secret() || wanted.bindings.logins.contains_key(&id.name)
+            id.name == names.binding_secret()
+                || wanted.credentials.bindings.logins.contains_key(&id.name)
         }
         Kind::Service => {
             ![names.duke(), names.pods_service(), names.replicas_service()].contains(&id.name)

@@ -122,8 +122,10 @@ pub fn status(now: &Situation<'_>, decisions: &Decisions<'_>, memory: &Memory) -
     let mut findings = resources::findings(now, decisions.sizing, memory);
     findings.extend(shard::findings(now));
     findings.extend(start::finding(now));
-    let mut warnings = now.wanted.warnings.clone();
-    if now.seen.status.defaults.is_none() && memory.unkept.iter().any(|it| it.lacks_defaults()) {
+    let mut warnings = now.wanted.status.warnings.clone();
+    if now.seen.status.defaults.is_none()
+        && memory.outcomes.unkept.iter().any(|it| it.lacks_defaults())
+    {
         warnings.push(OLD_CRD.to_owned());
     }
     if !warnings.is_empty() {
@@ -167,7 +169,7 @@ fn show_decisions(status: &mut PipelineStatus, now: &Situation<'_>, decisions: &
     status.standby = decisions.follow.standby_status(now);
     status.backup.clone_from(&decisions.backup.status);
     status.discovery.clone_from(&decisions.hostnames.record);
-    status.defaults.clone_from(&now.wanted.defaults);
+    status.defaults.clone_from(&now.wanted.status.defaults);
     status.volume_size = storage::size(now);
     status.template_storage_class = storage::template::last_class(now);
     status.target_storage_class = storage::template::target_class(now, decisions.has_successor);
@@ -177,7 +179,7 @@ fn show_decisions(status: &mut PipelineStatus, now: &Situation<'_>, decisions: &
         // A group that finds no backups to return to has lost its data.
         status
             .had_data
-            .take_if(|_| now.wanted.follow.own_store.is_none());
+            .take_if(|_| now.wanted.master.follow.own_store.is_none());
         status.data_nodes.clear();
         status.histories.clear();
     }
@@ -246,8 +248,8 @@ fn conclude(
 /// What a user would not expect of a group that is `Ready`.
 fn caveats(now: &Situation<'_>) -> Option<String> {
     let fence = "spec.readOnly makes it reject writes";
-    let mut all = Vec::from_iter(now.wanted.follow.read_only.then_some(fence));
-    all.extend(now.wanted.warnings.iter().map(String::as_str));
+    let mut all = Vec::from_iter(now.wanted.master.follow.read_only.then_some(fence));
+    all.extend(now.wanted.status.warnings.iter().map(String::as_str));
     (!all.is_empty()).then(|| all.join("; "))
 }
 

@@ -24,7 +24,10 @@ use super::{
 };
 use crate::{
     api::Reason,
-    controller::{memory::Memory, observe::DataPod},
+    controller::{
+        memory::{MasterState, Memory, Outcomes, PodsState},
+        observe::DataPod,
+    },
     kubernetes::{
         admission::Obstacle,
         error::exceeded_quota,
@@ -117,7 +120,7 @@ impl<'a> Candidate<'a> {
         now: &Situation<'_>,
         master: &Master<'_>,
         writes: &Writes,
-        memory: &Memory,
+        outcomes: &Outcomes,
     ) -> Option<Blocker> {
         let names = &now.wanted.names;
         let files = ObjectId {
@@ -131,7 +134,7 @@ impl<'a> Candidate<'a> {
         let awaits_file = self.pod.is_some() && writes.changes.differs(&files.to_string());
         let blockers = [
             matches!(master.seeding, Seeding::Steps(_)).then_some(Blocker::Bootstrap),
-            foreign_mount(names, Kind::StatefulSet, memory).map(Blocker::ForeignMount),
+            foreign_mount(names, Kind::StatefulSet, outcomes).map(Blocker::ForeignMount),
             writes
                 .changes
                 .touches_pods
@@ -159,14 +162,19 @@ impl<'a> Candidate<'a> {
     fn check_successor(
         &self,
         now: &Situation<'_>,
-        memory: &mut Memory,
+        pods_state: &mut PodsState,
         steps: &mut Vec<Step>,
     ) -> Option<Hold> {
         let pod = self
             .pod
             .filter(|it| it.facts.ready || it.facts.hindrance.is_some())?;
         let subject = format!("the successor of {}", pod.facts.name);
-        successor::check(now, (successor::of_pod(now, pod)?, &subject), memory, steps)
+        successor::check(
+            now,
+            (successor::of_pod(now, pod)?, &subject),
+            pods_state,
+            steps,
+        )
     }
 }
 
@@ -194,11 +202,12 @@ fn dukes_lack_quota(now: &Situation<'_>) -> bool {
 /// Evicts a Duke from a crowded node once its successor has passed a dry run. A rejection counts as an attempt.
 pub(super) fn reschedule_duke(
     now: &Situation<'_>,
-    memory: &mut Memory,
+    pods_state: &mut PodsState,
+    master_state: &mut MasterState,
     is_idle: bool,
 ) -> Vec<Step> {
-    let before = memory.crowding;
-    let Some(eviction) = respread(now, now.deployment(), memory, is_idle) else {
+    let before = master_state.crowding;
+    let Some(eviction) = respread(now, now.deployment(), master_state, is_idle) else {
         return Vec::new();
     };
     let (mut steps, mut hold) = (Vec::new(), None);
@@ -208,11 +217,11 @@ pub(super) fn reschedule_duke(
             .and_then(|it| successor::of_dukes(now, it, uid.clone()))
     {
         trial.replaced = vec![name.clone()];
-        hold = successor::check(now, (trial, "a rescheduled Duke"), memory, &mut steps);
+        hold = successor::check(now, (trial, "a rescheduled Duke"), pods_state, &mut steps);
     }
     match hold {
         None => steps.push(eviction),
-        Some(hold) if hold.obstacle.is_none() => memory.crowding = before,
+        Some(hold) if hold.obstacle.is_none() => master_state.crowding = before,
         Some(_) => {}
     }
     steps
@@ -237,13 +246,14 @@ impl Update {
         mut candidate: Candidate<'_>,
         master: &Master<'_>,
         writes: &Writes,
-        memory: &mut Memory,
+        pods_state: &mut PodsState,
+        outcomes: &Outcomes,
     ) -> Self {
         let (mut dry_runs, mut hold) = (Vec::new(), None);
         let blocker = candidate
-            .take_blocker(now, master, writes, memory)
+            .take_blocker(now, master, writes, outcomes)
             .or_else(|| {
-                hold = candidate.check_successor(now, memory, &mut dry_runs);
+                hold = candidate.check_successor(now, pods_state, &mut dry_runs);
                 hold.clone().map(Blocker::Admission)
             });
         let is_supervised = candidate.is_supervised && blocker.is_none();
@@ -263,7 +273,7 @@ impl Update {
             if let Some(set) = writes.stateful_set() {
                 update.marks = resize::marks(now, set);
             } else if selection.sizing.blocker.is_none() {
-                update.unfinished = update.advance(now, writes, is_supervised, memory);
+                update.unfinished = update.advance(now, writes, is_supervised, outcomes);
             }
             let holds = [&writes.holds.data, &hold, &writes.holds.dukes];
             let first = holds
@@ -301,7 +311,7 @@ impl Update {
         now: &Situation<'_>,
         writes: &Writes,
         is_supervised: bool,
-        memory: &Memory,
+        outcomes: &Outcomes,
     ) -> Option<(Reason, String)> {
         // The recreated StatefulSet would have the template that is held back.
         let successor = writes
@@ -313,7 +323,7 @@ impl Update {
                 Ok(step) => (Reason::RollingUpdate, Some(Ok(step))),
                 Err(waiting) => return Some(waiting),
             },
-            None => (Reason::Resizing, resize::next(now, memory)),
+            None => (Reason::Resizing, resize::next(now, outcomes)),
         };
         match next {
             Some(Ok(step)) => {

@@ -206,7 +206,10 @@ async fn a_poll_notices_every_other_input() {
         // No cache changes here, so the poll has to hand over to a whole plan.
         ("a deadline", |_, context| {
             let since = Timestamp::now() - SignedDuration::from_secs(1);
-            group(&context.groups, &key()).memory().stale_files_since = Some(since);
+            group(&context.groups, &key())
+                .memory()
+                .objects
+                .stale_files_since = Some(since);
         }),
     ];
     let api = created(&json!({ "auth": { "secret": { "name": "app" } } })).await;
@@ -232,6 +235,7 @@ async fn no_snapshot_outlasts_the_renewal_of_a_certificate() {
     .unwrap();
     let bundle = desired
         .wanted
+        .config
         .encryption
         .as_ref()
         .and_then(|it| it.present.as_ref());

@@ -132,7 +132,10 @@ async fn a_pass_does_not_wait_for_events_that_hang() {
 async fn unresponsive_groups_queue_separately_until_they_recover() {
     let api = cluster(&json!({}));
     let (context, key, long) = (operator(&api), key(), Duration::from_mins(1));
-    group(&context.groups, &key).memory().is_unresponsive = true;
+    group(&context.groups, &key)
+        .memory()
+        .observations
+        .is_unresponsive = true;
     let busy = context.unresponsive_turns.acquire().await.unwrap();
     let mut waiting = pin!(pass(&key, &context));
     assert!(timeout(long, &mut waiting).await.is_err());

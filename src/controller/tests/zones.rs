@@ -31,7 +31,13 @@ async fn poll(labelled: Option<&str>, prepare: fn(&Api)) -> (Option<String>, usi
     let mut facts = PodFacts::of(&Pod::decode_value(&pod).unwrap()).unwrap();
     facts.zone = labelled.map(str::to_owned);
     let (client, nodes, start) = (api.client(), Nodes::default(), Instant::now());
-    let mut groups = vec![(Memory::default().zones, [facts.clone(), facts.clone()]); 20];
+    let mut groups = vec![
+        (
+            Memory::default().observations.zones,
+            [facts.clone(), facts.clone()]
+        );
+        20
+    ];
     for second in (0..300).step_by(5) {
         let now = start + Duration::from_secs(second);
         let polls = groups.iter_mut().map(|(zones, pods)| {
@@ -73,7 +79,7 @@ async fn the_recorded_zone_applies_until_the_node_is_read() {
         zone: Some(zone.to_owned()),
         ..crate::api::Node::default()
     });
-    let mut zones = Memory::default().zones;
+    let mut zones = Memory::default().observations.zones;
     zones
         .fill(
             &Nodes::default(),

@@ -7,7 +7,7 @@ use super::verdict;
 use crate::{
     api::{BackupStatus, ConditionType, Reason, Verdict, condition, mover::Task},
     controller::{
-        memory::Memory,
+        memory::BackupState,
         observe::mover::MoverPod,
         plan::input::{backup::Request, view::Situation},
     },
@@ -30,7 +30,7 @@ impl Archive {
         now: &Situation<'_>,
         request: &Request,
         stored: &mut BackupStatus,
-        memory: &mut Memory,
+        state: &mut BackupState,
     ) -> Option<Self> {
         let Some(interval) = request.interval_seconds else {
             stored.set_archive(&[], &[], false);
@@ -41,24 +41,24 @@ impl Archive {
         let before = condition::holds(&now.seen.status.conditions, ConditionType::Archiving);
         let Some(status) = pod.and_then(MoverPod::status::<Status>) else {
             let is_recent = |seen: Timestamp| now.seen.time.duration_since(seen) < PATIENCE;
-            let is_brief = pod.is_some() && memory.archiver_seen.is_some_and(is_recent);
-            let state = match before {
+            let is_brief = pod.is_some() && state.archiver_seen.is_some_and(is_recent);
+            let found = match before {
                 Some(true) if is_brief => working(),
                 _ if is_brief => starting(),
                 _ => silence(now),
             };
             return Some(Self {
-                verdict: verdict(ConditionType::Archiving, state),
+                verdict: verdict(ConditionType::Archiving, found),
                 needs_backup_since: None,
             });
         };
-        memory.archiver_seen = Some(now.seen.time);
-        let state = match state(&status, interval) {
+        state.archiver_seen = Some(now.seen.time);
+        let found = match judge(&status, interval) {
             // Until the archiver follows a server, it does not know whether the stored stream continues.
             (Reason::AsWanted, _) if !status.streaming && before != Some(true) => starting(),
-            state => state,
+            found => found,
         };
-        let mut verdict = verdict(ConditionType::Archiving, state);
+        let mut verdict = verdict(ConditionType::Archiving, found);
         if verdict.reason == Reason::AwaitingBackup && request.is_suspended {
             let remedy = "; automatic backups are suspended, so run kubectl pipeline backup ";
             verdict
@@ -105,7 +105,7 @@ fn silence(now: &Situation<'_>) -> (Reason, String) {
     })
 }
 
-fn state(status: &Status, interval: u16) -> (Reason, String) {
+fn judge(status: &Status, interval: u16) -> (Reason, String) {
     if let Some(failure) = (status.failure.as_ref()).filter(|it| fork::is_reported(&it.message)) {
         return (Reason::from(failure.cause), failure.message.clone());
     }

@@ -12,7 +12,7 @@ use super::{archive::Archive, verdict};
 use crate::{
     api::{BackupStatus, ConditionType, Reason, StoredBackup, Verdict, label, mover::Task},
     controller::{
-        memory::Memory,
+        memory::Outcomes,
         observe::{
             MainContainer,
             job::{BackupJob, JobState},
@@ -105,15 +105,15 @@ impl<'a> Backups<'a> {
         }
     }
 
-    pub(super) fn verdict(&self, memory: &Memory) -> Verdict {
+    pub(super) fn verdict(&self, outcomes: &Outcomes) -> Verdict {
         let failure = || self.attempts.iter().rev().find_map(|job| self.failure(job));
-        let problem = self.refusal(memory).or_else(failure);
+        let problem = self.refusal(outcomes).or_else(failure);
         let state = problem.unwrap_or_else(|| self.progress());
         verdict(ConditionType::BackedUp, state)
     }
 
-    fn refusal(&self, memory: &Memory) -> Option<(Reason, String)> {
-        let refusal = memory.refusals.get(&self.id.to_string())?;
+    fn refusal(&self, outcomes: &Outcomes) -> Option<(Reason, String)> {
+        let refusal = outcomes.refusals.get(&self.id.to_string())?;
         Some((Reason::Blocked, refusal.message.clone()?))
     }
 

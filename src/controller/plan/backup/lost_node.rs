@@ -8,7 +8,7 @@ use jiff::SignedDuration;
 use crate::{
     api::mover::Task,
     controller::{
-        memory::Memory,
+        memory::BackupState,
         observe::{Answer, Hindrance, mover::MoverPod},
         plan::{
             input::{mode::Change, view::Situation},
@@ -21,8 +21,8 @@ use crate::{
 const SILENCE_MAX: SignedDuration = SignedDuration::from_secs(20);
 const GRACE_SECONDS: u32 = 10;
 
-pub(super) fn steps(now: &Situation<'_>, memory: &mut Memory) -> Vec<Step> {
-    let (movers, silent) = (&now.seen.movers, &mut memory.silent_movers);
+pub(super) fn steps(now: &Situation<'_>, state: &mut BackupState) -> Vec<Step> {
+    let (movers, silent) = (&now.seen.movers, &mut state.silent_movers);
     silent.retain(|uid, _| movers.iter().any(|pod| pod.facts.uid == *uid));
     // If no server answers either, the operator may be the one that is partitioned.
     let is_connected = now.servers().next().is_some();

@@ -51,7 +51,7 @@ pub(crate) fn present_or_orphaned(now: &Situation<'_>) -> Option<Files> {
 /// nothing else, so that until then nobody is started with it.
 #[must_use]
 pub fn unfinished_log(now: &Situation<'_>, pod: &DataPod) -> Option<String> {
-    let is_wanted = writes_log(&now.wanted.file.text);
+    let is_wanted = writes_log(&now.wanted.config.file.text);
     let report = pod.answer.given().filter(|_| is_wanted)?;
     let name = &pod.facts.name;
     if !keeps_log(report, "yes") {
@@ -91,7 +91,7 @@ fn keeps_log(report: &NodeReport, wish: &str) -> bool {
 /// What a text has to say besides so that who starts with it reads what servers wrote last: these begin and end to keep a
 /// log at once, whatever else holds the wanted text up.
 fn logging(now: &Situation<'_>, settings: &Settings, text: &str) -> Option<&'static str> {
-    let wish = now.wanted.live.get("appendonly")?.to_lowercase();
+    let wish = now.wanted.config.live.get("appendonly")?.to_lowercase();
     let all_say_so =
         now.master_answers() && answering(now).all(|(_, report)| keeps_log(report, &wish));
     match (wish.as_str(), writes_log(text)) {
@@ -130,7 +130,7 @@ pub fn restarts(now: &Situation<'_>, settings: &Settings) -> BTreeSet<String> {
     if settings.differs || ignores_its_file(now, &files) {
         return uids;
     }
-    let name = name_of(&now.wanted.file.text);
+    let name = name_of(&now.wanted.config.file.text);
     let started_otherwise = answering(now)
         .filter(|(_, report)| told_name(&report.config).is_some_and(|told| told != name))
         .map(|(pod, _)| pod.facts.uid.clone());
@@ -158,7 +158,7 @@ pub fn decide(now: &Situation<'_>, settings: &Settings, next: Option<&DataPod>) 
     // One that may not leave yet is made anew, and needs its file then.
     let pods = now.holders_end().max(existing);
     let is_bounded = now.durability().when_cut_off() == Durability::Bounded;
-    let wish = &now.wanted.file;
+    let wish = &now.wanted.config.file;
     let Some(present) = present(now) else {
         return Files {
             proven: wish.text.clone(),
@@ -222,7 +222,7 @@ fn choose(
 /// The names of directives that running servers were given. One that was taken out of the spec stays among them until every
 /// server has answered that it went back to its default, and the `proven` text would not give it to the next one that starts.
 fn live(now: &Situation<'_>, settings: &Settings, present: &Files, proven: &str) -> String {
-    let wish = &now.wanted.file.live;
+    let wish = &now.wanted.config.file.live;
     if silent(now).next().is_none() && !settings.differs && proven == readable_text(now, present) {
         return wish.clone();
     }
@@ -266,7 +266,7 @@ fn is_proven(now: &Situation<'_>, present: &Files) -> bool {
 /// The wanted text, but until a master answers with a log if there is one to read, and without one if there is none: else a
 /// server would start empty whose data may be the newest. It is told to begin or end its log when it runs.
 fn readable_text(now: &Situation<'_>, present: &Files) -> String {
-    let text = &now.wanted.file.text;
+    let text = &now.wanted.config.file.text;
     let has_master = now.is_fresh() || now.master_answers();
     let line = match (writes_log(&present.proven), writes_log(text)) {
         (true, false) if !has_master => "appendonly yes\n",

@@ -45,7 +45,7 @@ fn judge(
     users: &Users,
     rotation: &Rotation,
 ) -> (ConditionStatus, Reason, String) {
-    let knowledge = &now.wanted.passwords;
+    let knowledge = &now.wanted.credentials.passwords;
     let secret = format!("Secret/{}", now.wanted.names.users_secret());
     let no = |reason, message| (ConditionStatus::False, reason, message);
     if !knowledge.is_known && anyone_runs(now) {
@@ -108,7 +108,7 @@ fn judge(
     if let Some((reason, message)) = rotation.shortcoming() {
         return no(reason, message);
     }
-    if let Some(notice) = now.wanted.history.notice() {
+    if let Some(notice) = now.wanted.credentials.history.notice() {
         return (ConditionStatus::True, Reason::PasswordOverwritten, notice);
     }
     after(now)

@@ -52,7 +52,7 @@ pub(crate) struct Hostnames {
 impl Hostnames {
     pub(crate) fn plan(now: &Situation<'_>) -> Self {
         let record = now.seen.status.discovery.clone();
-        match &now.wanted.hostnames {
+        match &now.wanted.discovery.hostnames {
             Some(request) => Self::enable(now, request, record),
             None => Self::disable(now, record),
         }
@@ -158,7 +158,7 @@ impl Hostnames {
     /// These steps precede the membership lists, which make a new Duke ready and a new server known.
     pub(crate) fn steps(&self, now: &Situation<'_>) -> Vec<Step> {
         let announced = self.announced.as_ref();
-        if announced.is_none() && now.wanted.hostnames.is_some() {
+        if announced.is_none() && now.wanted.discovery.hostnames.is_some() {
             // The status may have been lost while the names are in use.
             Vec::new()
         } else if now.wanted.shard.is_some() {
@@ -179,7 +179,7 @@ pub(crate) fn steps_while_halted(now: &Situation<'_>) -> Vec<Step> {
 
 /// Whether the hostnames are those of the pods' load balancers.
 fn is_exposed_shard(now: &Situation<'_>) -> bool {
-    now.wanted.shard.is_some() && !now.wanted.external.is_empty()
+    now.wanted.shard.is_some() && !now.wanted.discovery.external.is_empty()
 }
 
 /// The hostnames of a group with this many data pods.

@@ -84,7 +84,7 @@ impl Rotation {
 /// Reads the order of this moment, and looks how far the change is.
 #[must_use]
 pub fn read(now: &Situation<'_>) -> Rotation {
-    let passwords = &now.wanted.passwords.in_force;
+    let passwords = &now.wanted.credentials.passwords.in_force;
     let (change, order) = (passwords.rotation(), now.seen.rotation.as_deref());
     if !is_on(now) {
         return Rotation::None;
@@ -118,7 +118,7 @@ pub fn read(now: &Situation<'_>) -> Rotation {
 #[must_use]
 pub fn refusal(now: &Situation<'_>, why: &str) -> Option<OrderAnswer> {
     let order = now.seen.rotation.as_deref()?;
-    let change = now.wanted.passwords.in_force.rotation();
+    let change = now.wanted.credentials.passwords.in_force.rotation();
     let is_followed = change.stage != Stage::Resting && change.order == order;
     let note = format!("no password was changed: {why}");
     (!is_followed).then(|| answer(order, false, note))
@@ -135,7 +135,7 @@ fn answer(order: &str, granted: bool, note: String) -> OrderAnswer {
 
 /// Whether there is an order, or a change that is not over.
 fn is_on(now: &Situation<'_>) -> bool {
-    let passwords = &now.wanted.passwords.in_force;
+    let passwords = &now.wanted.credentials.passwords.in_force;
     let is_under_way = now.seen.rotation.is_some() || !passwords.are_at_rest();
     is_under_way && may_write(now)
 }
@@ -146,7 +146,7 @@ pub fn steps(now: &Situation<'_>) -> Vec<Step> {
     if !is_on(now) {
         return Vec::new();
     }
-    let passwords = &now.wanted.passwords.in_force;
+    let passwords = &now.wanted.credentials.passwords.in_force;
     let servers = now.seen.data.iter().filter(|pod| pod.facts.is_running());
     let told = servers.filter_map(|pod| {
         let differs = pod
@@ -166,7 +166,7 @@ pub fn steps(now: &Situation<'_>) -> Vec<Step> {
 
 /// The names of the pods that say that their files have other passwords than the Secret, while these are being changed.
 pub fn with_former_files<'a>(now: &Situation<'a>) -> impl Iterator<Item = &'a str> {
-    let (passwords, is_on) = (&now.wanted.passwords.in_force, is_on(now));
+    let (passwords, is_on) = (&now.wanted.credentials.passwords.in_force, is_on(now));
     let data = now.seen.data.iter();
     let data = data.filter(move |pod| is_on && !has_files(pod, passwords));
     let dukes = now.seen.dukes.iter();
@@ -180,8 +180,8 @@ pub fn with_former_files<'a>(now: &Situation<'a>) -> impl Iterator<Item = &'a st
 /// Who does not go by the Secret yet, and what that waits for. Pods that are on no node have read nothing yet. Those that are
 /// deleted count until they are gone: their node may not have heard of that.
 fn behind(now: &Situation<'_>) -> Option<(Reason, String)> {
-    let passwords = &now.wanted.passwords.in_force;
-    if !now.wanted.passwords.changed.is_empty() {
+    let passwords = &now.wanted.credentials.passwords.in_force;
+    if !now.wanted.credentials.passwords.changed.is_empty() {
         return Some((
             Reason::NotYet,
             "waiting for the Secret to be restored".to_owned(),
@@ -192,7 +192,7 @@ fn behind(now: &Situation<'_>) -> Option<(Reason, String)> {
     if let Some((reason @ Reason::NotYet, why)) = clients {
         return Some((reason, why));
     }
-    if now.wanted.bindings.is_generating && passwords.rotation().is_for_clients() {
+    if now.wanted.credentials.bindings.is_generating && passwords.rotation().is_for_clients() {
         let why = "the operator is replacing the generated passwords of ACL users";
         return Some((Reason::NotYet, why.to_owned()));
     }

@@ -12,7 +12,7 @@ use super::config_file;
 use crate::{
     api::directive::{default_value, is_same},
     controller::{
-        memory::{Attempt, Memory, Setting},
+        memory::{Attempt, Outcomes, Setting},
         observe::DataPod,
         plan::{
             input::view::Situation,
@@ -27,7 +27,7 @@ pub mod outcome;
 
 /// Compares what servers say with what is wanted.
 #[must_use]
-pub fn settle(now: &Situation<'_>, memory: &Memory) -> Settings {
+pub fn settle(now: &Situation<'_>, outcomes: &Outcomes) -> Settings {
     let mut settings = Settings::default();
     // Whoever goes counts, too: its successor starts with the file that is there then.
     for pod in &now.seen.data {
@@ -37,8 +37,8 @@ pub fn settle(now: &Situation<'_>, memory: &Memory) -> Settings {
         settings
             .unfinished
             .extend(config_file::unfinished_log(now, pod));
-        for (directive, value) in &now.wanted.live {
-            let tried = last_attempt(memory, report, directive).filter(|it| it.value == *value);
+        for (directive, value) in &now.wanted.config.live {
+            let tried = last_attempt(outcomes, report, directive).filter(|it| it.value == *value);
             if let Some(refusal) = tried.and_then(|tried| tried.refusal.as_ref()) {
                 settings.differs = true;
                 settings
@@ -61,7 +61,7 @@ pub fn settle(now: &Situation<'_>, memory: &Memory) -> Settings {
         }
     }
     settings.differs |= !settings.unfinished.is_empty();
-    let mut wanted = now.wanted.duke_settings.clone();
+    let mut wanted = now.wanted.config.duke_settings.clone();
     let when_cut_off = now.durability().when_cut_off().as_str();
     wanted.insert(Durability::OPTION.to_owned(), when_cut_off.to_owned());
     let witnesses = now.witnesses();
@@ -72,11 +72,11 @@ pub fn settle(now: &Situation<'_>, memory: &Memory) -> Settings {
 
 /// The last attempt to set a directive on this server process.
 pub(crate) fn last_attempt<'a>(
-    memory: &'a Memory,
+    outcomes: &'a Outcomes,
     server: &NodeReport,
     directive: &str,
 ) -> Option<&'a Attempt> {
-    memory.attempts.get(&Setting {
+    outcomes.attempts.get(&Setting {
         run_id: server.run_id.clone(),
         directive: directive.to_owned(),
     })

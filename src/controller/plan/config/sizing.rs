@@ -15,7 +15,7 @@ use super::{config_file, settings, synchronous};
 use crate::{
     api::{ConditionType, MemoryStatus, Reason, directive::is_same, gate::Limits},
     controller::{
-        memory::Memory,
+        memory::{ConfigState, Memory, Observations},
         observe::{DataPod, incident::Incident},
         plan::{
             input::{
@@ -57,16 +57,20 @@ pub(crate) struct Sizing {
 }
 
 impl Sizing {
-    /// Decides, and notes the master's write rate and full syncs in `memory`.
-    pub(crate) fn of(now: &Situation<'_>, memory: &mut Memory) -> Self {
-        let Some(request) = &now.wanted.sizing else {
+    /// Decides, and notes the master's write rate and full syncs in `state`.
+    pub(crate) fn of(
+        now: &Situation<'_>,
+        state: &mut ConfigState,
+        observations: &Observations,
+    ) -> Self {
+        let Some(request) = &now.wanted.config.sizing else {
             return Self::default();
         };
         if let Some(master) = master(now) {
             let lagging = now.others().filter(|pod| !now.says_in_sync(pod));
             let lagging = lagging.map(|pod| pod.facts.uid.clone()).collect();
             let (generation, at) = (now.seen.spec_generation, now.seen.at);
-            memory.replication.update(master, lagging, generation, at);
+            state.replication.update(master, lagging, generation, at);
         }
         let is_managed = is_managed(now, request);
         let too_small = too_small(now, request, is_managed);
@@ -93,7 +97,7 @@ impl Sizing {
                 .map(|limit| request.usable(limit) - gate.map_or(0, Limits::bytes).min(limit / 8)),
             max_memory: max_memory.or_else(|| Some(usage?.max_memory).filter(|it| *it > 0)),
             dataset: usage.map_or(0, |usage| usage.dataset),
-            write_rate: memory.replication.write_rate(),
+            write_rate: state.replication.write_rate(),
             is_archived: backup.is_some_and(|it| it.interval_seconds.is_some()),
         };
         let before = now.seen.status.memory.unwrap_or_default();
@@ -104,7 +108,7 @@ impl Sizing {
         };
         let backlog = budget.backlog(positive(before.backlog_bytes).max(floor));
         let buffer = positive(before.replica_buffer_bytes);
-        let buffer = budget.replica_buffer(buffer, has_overrun(now, memory));
+        let buffer = budget.replica_buffer(buffer, has_overrun(now, state, observations));
         // An upgrade must not break syncs that worked with the default.
         let buffer = if is_managed {
             buffer
@@ -128,10 +132,10 @@ impl Sizing {
     pub(crate) fn applied_to(&self, mut wanted: Requirements) -> Requirements {
         self.clients.apply(&mut wanted);
         if self.is_managed {
-            for (name, value) in wanted.sizing.iter().flat_map(|it| &it.fast_sync) {
-                wanted.file.text.extend([*name, " ", *value, "\n"]);
+            for (name, value) in wanted.config.sizing.iter().flat_map(|it| &it.fast_sync) {
+                wanted.config.file.text.extend([*name, " ", *value, "\n"]);
             }
-            wanted.file.text.push_str(MANAGED);
+            wanted.config.file.text.push_str(MANAGED);
         }
         if let Some(size) = self.max_memory {
             add(&mut wanted, MAX_MEMORY, &size.to_string());
@@ -140,17 +144,17 @@ impl Sizing {
             .replica_buffer
             .and_then(|_| without_class(&wanted, is_replica_class))
         {
-            wanted.live.insert(BUFFERS.to_owned(), others);
+            wanted.config.live.insert(BUFFERS.to_owned(), others);
         }
         wanted
     }
 
     /// Sets the buffers on running servers, and the back-off of full syncs on the master.
     pub(crate) fn steps(&self, now: &Situation<'_>, memory: &Memory) -> Vec<Step> {
-        let request = now.wanted.sizing.as_ref();
+        let request = now.wanted.config.sizing.as_ref();
         let may_delay = request.is_some_and(|it| it.leaves(SYNC_DELAY))
-            && !now.wanted.live.contains_key(SYNC_DELAY);
-        let backoff = memory.replication.backoff();
+            && !now.wanted.config.live.contains_key(SYNC_DELAY);
+        let backoff = memory.config.replication.backoff();
         let of_pod = |pod: &DataPod| {
             let is_master = now.master.is_some_and(|it| it.ordinal == pod.ordinal);
             let delay = backoff.filter(|_| is_master).unwrap_or_default();
@@ -195,15 +199,20 @@ impl Sizing {
 
 /// Adds a directive as if the spec had it.
 fn add(wanted: &mut Requirements, name: &str, value: &str) {
-    wanted.file.text.extend([name, " ", value, "\n"]);
-    let names = wanted.file.live.split_whitespace().chain([name]);
-    wanted.file.live = Vec::from_iter(names.collect::<BTreeSet<_>>()).join(" ");
-    wanted.live.insert(name.to_owned(), value.to_owned());
+    wanted.config.file.text.extend([name, " ", value, "\n"]);
+    let names = wanted.config.file.live.split_whitespace().chain([name]);
+    wanted.config.file.live = Vec::from_iter(names.collect::<BTreeSet<_>>()).join(" ");
+    wanted.config.live.insert(name.to_owned(), value.to_owned());
 }
 
 /// The output buffer limits for running servers, without one class.
 fn without_class(wanted: &Requirements, is_class: fn(&str) -> bool) -> Option<String> {
-    let words: Vec<&str> = wanted.live.get(BUFFERS)?.split_whitespace().collect();
+    let words: Vec<&str> = wanted
+        .config
+        .live
+        .get(BUFFERS)?
+        .split_whitespace()
+        .collect();
     let others = words.chunks(4).filter(|class| !is_class(class[0]));
     Some(others.collect::<Vec<_>>().concat().join(" "))
 }
@@ -224,7 +233,7 @@ pub(crate) fn mebibytes(size: u64) -> String {
 /// The step that gives a server a value, unless it has the value or has refused it.
 fn set(pod: &DataPod, directive: &str, value: String, memory: &Memory) -> Option<Step> {
     let report = pod.answer.given()?;
-    let tried = settings::last_attempt(memory, report, directive);
+    let tried = settings::last_attempt(&memory.outcomes, report, directive);
     let is_refused = tried.is_some_and(|tried| tried.refusal.is_some());
     if is_refused || is_same(directive, &value, report.config.get(directive)?) {
         return None;
@@ -338,10 +347,10 @@ fn recorded_blocker(now: &Situation<'_>) -> Option<(Reason, String)> {
     })
 }
 
-fn has_overrun(now: &Situation<'_>, memory: &Memory) -> bool {
+fn has_overrun(now: &Situation<'_>, state: &ConfigState, observations: &Observations) -> bool {
     let overrun = Incident::OutputBufferOverrun;
-    let age = |pod| memory.incidents.age(pod, overrun, now.seen.at);
-    memory.replication.failures() > 0 || now.master.and_then(age).is_some_and(|it| it < OVERRUN)
+    let age = |pod| observations.incidents.age(pod, overrun, now.seen.at);
+    state.replication.failures() > 0 || now.master.and_then(age).is_some_and(|it| it < OVERRUN)
 }
 
 /// Blocks a lower memory limit that the data does not fit into.

@@ -15,7 +15,7 @@ use k8s_openapi::api::{core::v1::Service, discovery::v1::EndpointSlice};
 use crate::{
     api::gate::{self, GATE_PORT, GATE_TLS_PORT, GateFile, Limits, Mode},
     controller::{
-        memory::Memory,
+        memory::ConfigState,
         observe::{Answer, DataPod},
         plan::{
             input::{mode::Change, view::Situation},
@@ -46,7 +46,7 @@ pub(crate) struct Synchronous {
 }
 
 impl Synchronous {
-    pub(crate) fn plan(now: &Situation<'_>, memory: &mut Memory) -> Self {
+    pub(crate) fn plan(now: &Situation<'_>, state: &mut ConfigState) -> Self {
         let service = now.seen.data_object(Kind::Service, &now.wanted.names);
         let was_routed = service
             .and_then(|it| it.downcast::<Service>())
@@ -56,7 +56,7 @@ impl Synchronous {
             .gate_mode()
             .or_else(|| was_routed.then_some(Mode::Exclusive));
         let is_routed = was_routed || mode == Some(Mode::Exclusive);
-        let have_moved = mode.is_some() && have_clients_moved(now, is_routed, memory);
+        let have_moved = mode.is_some() && have_clients_moved(now, is_routed, state);
         let has_no_clients = now.seen.data.is_empty() || now.is_fresh();
         let waits = |what: &str| Some(Wait::For(what.to_owned()));
         let (mode, is_routed, wait) = match (now.is_synchronous(), mode) {
@@ -129,8 +129,11 @@ impl Synchronous {
 
 /// The gate's share of the memory limit.
 pub(super) fn limits(now: &Situation<'_>) -> Option<Limits> {
-    let limit = now.wanted.sizing.as_ref()?.limit?;
-    Some(Limits::within(limit, now.wanted.live.get("maxclients")))
+    let limit = now.wanted.config.sizing.as_ref()?.limit?;
+    Some(Limits::within(
+        limit,
+        now.wanted.config.live.get("maxclients"),
+    ))
 }
 
 fn client_ports(is_routed: bool) -> String {
@@ -161,21 +164,21 @@ pub(in crate::controller::plan) fn has_gate_port(slice: &EndpointSlice) -> bool 
 }
 
 /// Whether new connections have taken the routes that `is_routed` stands for, for some time.
-fn have_clients_moved(now: &Situation<'_>, is_routed: bool, memory: &mut Memory) -> bool {
+fn have_clients_moved(now: &Situation<'_>, is_routed: bool, state: &mut ConfigState) -> bool {
     let mut slices = now
         .seen
         .master_slices
         .iter()
         .filter(|it| it.endpoints.iter().flatten().next().is_some());
     let slices_follow = slices.any(|it| has_gate_port(it)) == is_routed;
-    let known = memory
+    let known = state
         .routes_moved
         .take()
         .filter(|(to_gate, _)| *to_gate == is_routed);
     if slices_follow && is_announced(now, is_routed) {
-        memory.routes_moved = known.or(Some((is_routed, now.seen.at)));
+        state.routes_moved = known.or(Some((is_routed, now.seen.at)));
     }
-    memory
+    state
         .routes_moved
         .is_some_and(|(_, at)| now.seen.at.saturating_duration_since(at) >= PROXY_DELAY)
 }

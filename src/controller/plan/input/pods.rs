@@ -2,6 +2,17 @@
 
 use crate::api::Pipeline;
 
+/// How pods keep their data, and how they may be replaced.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub(crate) struct PodsRequirements {
+    /// Set if the spec has no Dukes. The first stage of a plan then adds the borrowed pods to both numbers.
+    pub(crate) one_pod: Option<OnePod>,
+    /// Whether a data pod that is stopped in order finds its data again when it is back.
+    pub(crate) persists: bool,
+    /// Which changes the operator may make, and how.
+    pub(crate) lifecycle: crate::api::Lifecycle,
+}
+
 /// The decisions for a spec with `duke.replicas: 0`.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 #[expect(clippy::struct_excessive_bools, reason = "independent decisions")]

@@ -105,7 +105,7 @@ fn bounds(wanted: &Requirements) -> Option<&GrowTo> {
 
 /// How to give the servers a higher memory limit.
 pub(crate) fn more_memory(wanted: &Requirements) -> String {
-    let limit = wanted.sizing.as_ref().and_then(|it| it.limit);
+    let limit = wanted.config.sizing.as_ref().and_then(|it| it.limit);
     Growable::Memory.raise(limit, bounds(wanted))
 }
 
@@ -116,7 +116,7 @@ pub(crate) fn more_storage(wanted: &Requirements, capacity: Option<u64>) -> Stri
 
 /// Whether the spec has a `maxmemory` directive, which then does not follow the memory limit.
 pub(crate) fn sets_max_memory(wanted: &Requirements) -> bool {
-    let mut custom = wanted.sizing.iter().flat_map(|it| &it.custom);
+    let mut custom = wanted.config.sizing.iter().flat_map(|it| &it.custom);
     custom.any(|it| *it == "maxmemory")
 }
 
@@ -131,7 +131,7 @@ pub(crate) fn more_max_memory(wanted: &Requirements) -> String {
 
 /// How to leave more of the memory limit to forks and buffers.
 pub(crate) fn more_headroom(wanted: &Requirements) -> String {
-    let sizing = wanted.sizing.as_ref();
+    let sizing = wanted.config.sizing.as_ref();
     let Some((sizing, limit)) = sizing.and_then(|it| Some((it, it.limit?))) else {
         return "set a memory request and limit of 2.5 times the data size in spec.pipeline.resources".to_owned();
     };
@@ -190,7 +190,7 @@ pub(crate) fn in_values(message: &str, values: &str) -> String {
 /// Directs advice to a shard's parent or to the Helm values, either of which would revert a change of the Pipeline.
 pub(crate) fn adapted(wanted: &Requirements, message: &str) -> String {
     let Some(shard) = &wanted.shard else {
-        return in_values(message, &wanted.chart_values);
+        return in_values(message, &wanted.status.chart_values);
     };
     let [own, parents] =
         [wanted.names.pipeline(), &shard.parent].map(|it| format!("kubectl pipeline restart {it}"));

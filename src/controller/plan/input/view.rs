@@ -82,7 +82,7 @@ impl<'a> Situation<'a> {
     pub(crate) fn mode(&self) -> Mode {
         Mode {
             activity: self.wanted.activity,
-            is_paused: self.wanted.lifecycle.paused,
+            is_paused: self.wanted.pods.lifecycle.paused,
         }
     }
 
@@ -99,7 +99,7 @@ impl<'a> Situation<'a> {
 
     /// Whether a pod's server failed to write its AOF or its last snapshot. As master it rejects writes then.
     pub(crate) fn cannot_write(&self, pod: &DataPod) -> bool {
-        let save = self.wanted.live.get("save");
+        let save = self.wanted.config.live.get("save");
         match pod.answer.given().map(|report| report.unwritten) {
             None | Some(Unwritten::Nothing) => false,
             Some(Unwritten::Snapshot) => save.is_none_or(|save| !save.is_empty()),
@@ -116,7 +116,7 @@ impl<'a> Situation<'a> {
     ///
     /// A pod counts from its first sync, because it has confirmed nothing before, until another pod has replaced it.
     pub(crate) fn witnesses(&self) -> Option<usize> {
-        let durability = self.wanted.durability;
+        let durability = self.wanted.master.durability;
         let pods = self.seen.status.data_nodes.len();
         let is_known = pods > 0 || self.is_fresh() || !durability.is_confirmed();
         let pods = if self.is_synchronous() {
@@ -405,10 +405,10 @@ impl<'a> Situation<'a> {
     /// who stay.
     #[must_use]
     pub fn durability(&self) -> Durability {
-        if self.wanted.has_default_durability {
+        if self.wanted.master.has_default_durability {
             default_durability(self.holders_end())
         } else {
-            self.wanted.durability
+            self.wanted.master.durability
         }
     }
 
@@ -492,7 +492,7 @@ fn is_following(wanted: &Requirements, seen: &Observation) -> bool {
         Some(FollowStage::Following) => !has_master(),
         Some(FollowStage::Promoting | FollowStage::Promoted) => false,
         Some(FollowStage::Pending) | None => {
-            wanted.follow.origin.is_some()
+            wanted.master.follow.origin.is_some()
                 && seen.status.last_master.is_none()
                 && !has_master()
                 && !seen.data.iter().any(is_labelled)

@@ -161,7 +161,7 @@ impl Group<'_> {
         };
         let mut message = format!("the update to {} {why}", update.describe());
         let needs_user = matches!(reason, Reason::UpdateBlocked | Reason::UpdateOverdue);
-        if needs_user && !self.now.wanted.lifecycle.paused {
+        if needs_user && !self.now.wanted.pods.lifecycle.paused {
             message.extend([". To update by hand, ", &self.by_hand(&update)]);
         }
         Some((update, (reason, message)))
@@ -185,13 +185,13 @@ impl Group<'_> {
         let (wanted, window) = (self.now.wanted, self.request.window.as_ref());
         let blocked = |why: &str| Some((Reason::UpdateBlocked, why.to_owned()));
         let pending = |why: &str| Some((Reason::UpdatePending, format!("is waiting {why}")));
-        if wanted.lifecycle.paused {
+        if wanted.pods.lifecycle.paused {
             pending("until spec.paused is removed")
-        } else if wanted.data == 1 && wanted.one_pod.is_none() {
+        } else if wanted.data == 1 && wanted.pods.one_pod.is_none() {
             blocked(
                 "would stop the only data pod; set spec.duke.replicas to 0 so that the operator borrows a replica",
             )
-        } else if wanted.lifecycle.master_update == MasterUpdateStrategy::Supervised {
+        } else if wanted.pods.lifecycle.master_update == MasterUpdateStrategy::Supervised {
             blocked("needs a switchover; remove spec.pipeline.masterUpdateStrategy")
         } else if let Some(Turn::Stopped(group)) = turn {
             let why = format!(

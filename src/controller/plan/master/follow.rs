@@ -60,7 +60,7 @@ const PROMPTLY: Duration = Duration::from_millis(200);
 /// Whether Dukes should run. They must not during a demotion, and a standby starts them only for its promotion.
 pub(crate) fn needs_dukes(now: &Situation<'_>) -> bool {
     let stays = matches!(
-        now.wanted.follow.origin.as_deref(),
+        now.wanted.master.follow.origin.as_deref(),
         Some(Origin::Standby(_, Promote::Never))
     );
     !(now.is_following() && (stays || now.stage() == Some(FollowStage::Demoting)))
@@ -82,7 +82,7 @@ pub(crate) struct Follow {
 
 impl Follow {
     pub(crate) fn of(now: &Situation<'_>) -> Self {
-        let Some(origin) = now.wanted.follow.origin.as_deref() else {
+        let Some(origin) = now.wanted.master.follow.origin.as_deref() else {
             return Self::default();
         };
         let progress = origin.progress(&now.seen.status).cloned();
@@ -171,7 +171,7 @@ impl Follow {
         {
             return finding;
         }
-        if has_served && now.wanted.lifecycle.paused {
+        if has_served && now.wanted.pods.lifecycle.paused {
             return (
                 Reason::Paused,
                 "the Dukes have to stop first; remove spec.paused".to_owned(),
@@ -179,8 +179,8 @@ impl Follow {
         }
         self.replaces = data.is_some()
             || (may_replace(now)
-                && now.wanted.follow.backup.is_some()
-                && now.wanted.follow.has_bootstrap);
+                && now.wanted.master.follow.backup.is_some()
+                && now.wanted.master.follow.has_bootstrap);
         self.progress.stage = if has_served {
             FollowStage::Demoting
         } else {
@@ -200,7 +200,7 @@ impl Follow {
                 format!("waiting for {} to stop", duke.facts.name),
             );
         }
-        if now.wanted.follow.own_store == Some(OwnStore::Restore) {
+        if now.wanted.master.follow.own_store == Some(OwnStore::Restore) {
             self.progress.stage = FollowStage::Pending;
             return (Reason::Syncing, "the Dukes have stopped".to_owned());
         }
@@ -290,7 +290,7 @@ impl Follow {
             "the source's data replaces the data of this Pipeline"
         } else if !may_replace(now) {
             "a pod cannot be selected during a restore or in a standby; promote a standby with spec.standby.promote"
-        } else if self.verdict.is_none() && now.wanted.follow.has_standby {
+        } else if self.verdict.is_none() && now.wanted.master.follow.has_standby {
             SPENT_STANDBY
         } else if self.verdict.is_none() {
             "no restore or standby is waiting to replace the data; add spec.standby before the annotation"
@@ -312,6 +312,7 @@ impl Follow {
         LinkState {
             target: now
                 .wanted
+                .master
                 .follow
                 .has_standby
                 .then(|| standby::target(now))
@@ -324,7 +325,7 @@ impl Follow {
     pub(crate) fn restore_status(&self, now: &Situation<'_>) -> Option<FollowStatus> {
         if self.recovers
             || matches!(
-                now.wanted.follow.origin.as_deref(),
+                now.wanted.master.follow.origin.as_deref(),
                 Some(Origin::Restore(..))
             )
         {
@@ -337,11 +338,11 @@ impl Follow {
 
     /// The next value of `status.standby`.
     pub(crate) fn standby_status(&self, now: &Situation<'_>) -> Option<FollowStatus> {
-        if let Some(Origin::Standby(..)) = now.wanted.follow.origin.as_deref() {
+        if let Some(Origin::Standby(..)) = now.wanted.master.follow.origin.as_deref() {
             return Some(self.progress.clone());
         }
         let recorded = now.seen.status.standby.clone();
-        recorded.filter(|_| now.wanted.follow.has_standby)
+        recorded.filter(|_| now.wanted.master.follow.has_standby)
     }
 
     /// The commands that point servers at the mover or detach them.

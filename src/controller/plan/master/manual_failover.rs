@@ -7,7 +7,7 @@ use super::{
 use crate::{
     api::label,
     controller::{
-        memory::Memory,
+        memory::MasterState,
         plan::{
             input::view::Situation,
             step::{Action, ServerCommand},
@@ -27,9 +27,9 @@ pub(crate) fn awaited_request(now: &Situation<'_>) -> Option<String> {
 }
 
 /// Plans the bootstrap, but asks for a decision where the Dukes wait for one, or where a bootstrap would move the master to another pod.
-pub(crate) fn seed(now: &Situation<'_>, memory: &mut Memory, order: &Order<'_>) -> Seeding {
-    let seeding = seeding::seed(now, memory, order);
-    if now.wanted.lifecycle.automatic_failover || *order != Order::None {
+pub(crate) fn seed(now: &Situation<'_>, state: &mut MasterState, order: &Order<'_>) -> Seeding {
+    let seeding = seeding::seed(now, state, order);
+    if now.wanted.pods.lifecycle.automatic_failover || *order != Order::None {
         return seeding;
     }
     let last = now.seen.status.last_master.as_ref();

@@ -91,7 +91,7 @@ pub(crate) fn reads_from_master(now: &Situation<'_>) -> bool {
     let serves = |role| {
         let mut pods = now.seen.data.iter().map(|pod| &pod.facts);
         // The master of a group of one pod serves while it terminates.
-        let may_terminate = role == ROLE_MASTER && now.wanted.one_pod.is_some();
+        let may_terminate = role == ROLE_MASTER && now.wanted.pods.one_pod.is_some();
         pods.any(|it| {
             it.role.as_deref() == Some(role) && it.ready && (may_terminate || !it.terminating)
         })

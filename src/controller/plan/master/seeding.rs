@@ -25,7 +25,7 @@ use crate::{
         Verdict, condition,
     },
     controller::{
-        memory::Memory,
+        memory::{MasterState, lasted},
         observe::{DataPod, Observation},
         plan::{
             input::view::{self, Situation, positive},
@@ -68,16 +68,16 @@ pub enum Seeding {
 
 /// Decides whether the group needs a master from us, and takes the steps.
 #[must_use]
-pub fn seed(now: &Situation<'_>, memory: &mut Memory, order: &Order<'_>) -> Seeding {
-    let has_to_choose = remember(now, memory);
+pub fn seed(now: &Situation<'_>, state: &mut MasterState, order: &Order<'_>) -> Seeding {
+    let has_to_choose = remember(now, state);
     let ordered = match order {
         Order::Seed(pod) => Some(*pod),
         Order::None | Order::Waiting(_) | Order::Answered(_) => None,
     };
     let refusal = refusal(now);
-    memory.unfit_since = refusal.map(|_| memory.unfit_since.unwrap_or(now.seen.at));
+    state.unfit_since = refusal.map(|_| state.unfit_since.unwrap_or(now.seen.at));
     if ordered.is_none() && !has_to_choose {
-        let has_lasted = Memory::lasted(memory.unfit_since, now.seen.at);
+        let has_lasted = lasted(state.unfit_since, now.seen.at);
         return match refusal.filter(|_| choice::is_time_to_ask(now, has_lasted)) {
             Some(why) => Seeding::Undecided(with_order(choice::offer(now, why), order)),
             None => Seeding::NotNeeded,
@@ -104,7 +104,7 @@ pub fn seed(now: &Situation<'_>, memory: &mut Memory, order: &Order<'_>) -> Seed
     };
     // Where the evidence is enough a human need not choose, and is told so when the group has its master.
     let choice = if has_to_choose {
-        promotion::choose(now).unwrap_or_else(|| choice::choose(now, memory))
+        promotion::choose(now).unwrap_or_else(|| choice::choose(now, state))
     } else {
         Choice::Wait(String::new())
     };
@@ -117,7 +117,7 @@ pub fn seed(now: &Situation<'_>, memory: &mut Memory, order: &Order<'_>) -> Seed
                 lost: lost.as_deref(),
                 by_order: false,
             };
-            Seeding::Steps(steps(now, &membership, &chosen, memory))
+            Seeding::Steps(steps(now, &membership, &chosen, state))
         }
         (_, Some(pod)) => {
             let chosen = Chosen {
@@ -126,7 +126,7 @@ pub fn seed(now: &Situation<'_>, memory: &mut Memory, order: &Order<'_>) -> Seed
                 lost: None,
                 by_order: true,
             };
-            Seeding::Steps(steps(now, &membership, &chosen, memory))
+            Seeding::Steps(steps(now, &membership, &chosen, state))
         }
         (Choice::Wait(why), None) => Seeding::Waiting(with_order(why, order)),
         (Choice::Undecided(why), None) => Seeding::Undecided(with_order(why, order)),
@@ -134,11 +134,11 @@ pub fn seed(now: &Situation<'_>, memory: &mut Memory, order: &Order<'_>) -> Seed
 }
 
 /// Updates the timers and departures in `memory`, and returns whether the operator has to choose a master.
-pub(super) fn remember(now: &Situation<'_>, memory: &mut Memory) -> bool {
+pub(super) fn remember(now: &Situation<'_>, state: &mut MasterState) -> bool {
     let has_to_choose = has_to_choose(now);
-    memory.leaderless_since = has_to_choose.then(|| memory.leaderless_since.unwrap_or(now.seen.at));
-    absence::note(now, memory);
-    record::note_departure(now, memory);
+    state.leaderless_since = has_to_choose.then(|| state.leaderless_since.unwrap_or(now.seen.at));
+    absence::note(now, state);
+    record::note_departure(now, state);
     has_to_choose
 }
 
@@ -297,7 +297,7 @@ fn steps(
     now: &Situation<'_>,
     membership: &Membership,
     chosen: &Chosen<'_>,
-    memory: &mut Memory,
+    state: &mut MasterState,
 ) -> Vec<Step> {
     let (Some(node), Some(resource_version)) =
         (chosen.pod.address(), now.seen.resource_version.clone())
@@ -308,7 +308,7 @@ fn steps(
     let mut steps = Vec::new();
     let begun = begun(now, chosen.pod, node);
     // A generation is that of one list of Dukes: two could elect apart.
-    let begun = begun.filter(|seed| memory.is_seeding(seed.generation, &membership.members));
+    let begun = begun.filter(|seed| state.is_seeding(seed.generation, &membership.members));
     let seed = begun.unwrap_or_else(|| {
         let generation = now.generation().saturating_add(1);
         let epoch = now.epoch().saturating_add(1);
@@ -346,7 +346,7 @@ fn steps(
             format!("the operator selected {name}: {why}"),
         ));
     }
-    memory.seeding = Some((seed.generation, membership.members.clone()));
+    state.seeding = Some((seed.generation, membership.members.clone()));
     let mut told = membership.clone();
     told.nodes.insert(node);
     steps.extend(told.node_list_steps(now));

@@ -16,7 +16,7 @@ use super::manual_failover;
 use crate::{
     api::label,
     controller::{
-        memory::{Memory, SwitchoverOrder},
+        memory::{MasterState, Memory, Outcomes, SwitchoverOrder, lasted},
         plan::{
             input::view::Situation,
             pods::{
@@ -67,7 +67,11 @@ impl Switchover {
         let Roll::Step(Step { action, .. }) = roll else {
             return false;
         };
-        let has_asked = memory.switchover.as_ref().is_some_and(|known| known.asked);
+        let has_asked = memory
+            .master
+            .switchover
+            .as_ref()
+            .is_some_and(|known| known.asked);
         let removes = matches!(
             action,
             Action::Api(ApiRequest::DeletePod { .. } | ApiRequest::DeleteClaim(..))
@@ -88,41 +92,41 @@ impl Switchover {
 
 /// Reads the order of this moment.
 #[must_use]
-pub fn read(now: &Situation<'_>, memory: &mut Memory) -> Switchover {
+pub fn read(now: &Situation<'_>, state: &mut MasterState, outcomes: &Outcomes) -> Switchover {
     let Some(order) = now.seen.switchover.as_deref() else {
-        memory.switchover = None;
+        state.switchover = None;
         return Switchover::None;
     };
-    let known = memory.switchover.take();
+    let known = state.switchover.take();
     let known = known.filter(|known| known.order == order);
     let mut known = known.unwrap_or_else(|| SwitchoverOrder::new(order, now.seen.at));
-    let decided = decide(now, memory, &mut known);
+    let decided = decide(now, outcomes, &mut known);
     let why = match &decided {
         Switchover::None | Switchover::Answered(_) => None,
         Switchover::Step(_) => Some("the Dukes did not complete the switchover in time"),
         Switchover::Waiting(why) => {
-            Some(why.as_str()).filter(|_| !is_followed(now, memory, &known))
+            Some(why.as_str()).filter(|_| !is_followed(now, outcomes, &known))
         }
     };
-    let is_late = Memory::lasted(Some(known.since), now.seen.at) >= PATIENCE;
+    let is_late = lasted(Some(known.since), now.seen.at) >= PATIENCE;
     if let Some(why) = why.filter(|_| is_late) {
         let why = known.refusal.as_deref().unwrap_or(why);
         return Switchover::Answered(refusal(order, why));
     }
     if !matches!(decided, Switchover::Answered(_)) {
-        memory.switchover = Some(known);
+        state.switchover = Some(known);
     }
     decided
 }
 
 /// Whether the Dukes are at it: who is told then that nothing came of it may be told wrongly.
-fn is_followed(now: &Situation<'_>, memory: &Memory, known: &SwitchoverOrder) -> bool {
-    let asked = Memory::lasted(memory.failover_asked, now.seen.at);
+fn is_followed(now: &Situation<'_>, outcomes: &Outcomes, known: &SwitchoverOrder) -> bool {
+    let asked = lasted(outcomes.failover_asked, now.seen.at);
     let has_begun = known.asked && known.refusal.is_none() && asked < FAILOVER_PAUSE;
     has_begun || now.is_failing_over()
 }
 
-fn decide(now: &Situation<'_>, memory: &Memory, known: &mut SwitchoverOrder) -> Switchover {
+fn decide(now: &Situation<'_>, outcomes: &Outcomes, known: &mut SwitchoverOrder) -> Switchover {
     let name = known.order.trim();
     let ordinal = now.wanted.names.ordinal(name);
     if ordinal.is_none_or(|ordinal| ordinal >= now.wanted.data) {
@@ -134,7 +138,7 @@ fn decide(now: &Situation<'_>, memory: &Memory, known: &mut SwitchoverOrder) -> 
     if manual_failover::awaited_request(now).is_some() {
         // The Dukes promote the replica with the newest data. If that is another pod, a switchover follows.
         let failed = ("the failed master", now.agreed.map(|it| it.address));
-        return request(now, failed, None, memory, &why)
+        return request(now, failed, None, outcomes, &why)
             .map_or_else(Switchover::Waiting, Switchover::Step);
     }
     let pod = now.seen.data.iter().find(|pod| pod.facts.name == name);
@@ -159,7 +163,7 @@ fn decide(now: &Situation<'_>, memory: &Memory, known: &mut SwitchoverOrder) -> 
         );
         return Switchover::Waiting(why);
     }
-    match hand_over(now, master, pod.address(), memory, &why) {
+    match hand_over(now, master, pod.address(), outcomes, &why) {
         Ok(step) => Switchover::Step(step),
         Err(why) => Switchover::Waiting(why),
     }

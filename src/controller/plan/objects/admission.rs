@@ -8,7 +8,7 @@ use k8s_openapi::api::apps::v1::StatefulSet;
 use super::template;
 use crate::{
     controller::{
-        memory::Memory,
+        memory::PodsState,
         plan::{
             input::{
                 mode::{Change, workloads},
@@ -39,7 +39,11 @@ pub(crate) struct Holds {
 
 impl Holds {
     /// Puts the live template back into each workload whose new pods would be rejected.
-    pub(super) fn plan(now: &Situation<'_>, rendered: &mut [Object], memory: &mut Memory) -> Self {
+    pub(super) fn plan(
+        now: &Situation<'_>,
+        rendered: &mut [Object],
+        pods_state: &mut PodsState,
+    ) -> Self {
         let mut holds = Self::default();
         if now.is_fresh() || !now.may(Change::RollingUpdate) {
             return holds;
@@ -53,7 +57,7 @@ impl Holds {
             let Some(trial) = trial(now, object, live, renews) else {
                 continue;
             };
-            let mut hold = successor::check(now, trial, memory, &mut holds.dry_runs);
+            let mut hold = successor::check(now, trial, pods_state, &mut holds.dry_runs);
             let slot = if object.kind() == Kind::StatefulSet {
                 hold.take_if(|it| is_left_to_rolling_update(now, it));
                 &mut holds.data

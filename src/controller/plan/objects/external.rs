@@ -35,7 +35,7 @@ pub(crate) fn withheld(now: &Situation<'_>) -> Vec<ObjectId> {
 }
 
 fn is_passwordless(now: &Situation<'_>) -> bool {
-    let wanted = now.wanted.clients.as_ref();
+    let wanted = now.wanted.credentials.clients.as_ref();
     let mut servers = now.seen.data.iter().filter_map(|pod| pod.answer.given());
     wanted.is_some_and(|it| it.access == ClientAccess::Open)
         || servers.any(|server| {
@@ -45,7 +45,7 @@ fn is_passwordless(now: &Situation<'_>) -> bool {
 }
 
 fn missing_services(now: &Situation<'_>) -> Vec<ObjectId> {
-    let ids = now.wanted.external.iter().map(|name| ObjectId {
+    let ids = now.wanted.discovery.external.iter().map(|name| ObjectId {
         kind: Kind::Service,
         name: name.clone(),
     });
@@ -92,7 +92,7 @@ fn addresses(now: &Situation<'_>) -> BTreeMap<SocketAddr, ExternalAddress> {
 
 /// The condition `Exposed`, if the spec asks for external access.
 pub(crate) fn verdict(now: &Situation<'_>) -> Option<Verdict> {
-    if now.wanted.external.is_empty() {
+    if now.wanted.discovery.external.is_empty() {
         return None;
     }
     let endpoints = now.external_endpoints();
@@ -126,7 +126,7 @@ fn of_services(now: &Situation<'_>, endpoints: &[ExternalEndpoint]) -> Option<Sh
         };
         return Some((Reason::NotYet, message));
     }
-    let mut wanted = now.wanted.external.iter();
+    let mut wanted = now.wanted.discovery.external.iter();
     let name = wanted.find(|name| endpoints.iter().all(|it| it.service != **name))?;
     let mut message = lacks_address(name);
     if now.wanted.shard.is_none() {
@@ -158,6 +158,7 @@ fn of_shard(now: &Situation<'_>, endpoints: &[ExternalEndpoint]) -> Option<Short
 fn of_certificate(now: &Situation<'_>, endpoints: &[ExternalEndpoint]) -> Option<Shortcoming> {
     let wish = now
         .wanted
+        .config
         .encryption
         .as_ref()
         .filter(|it| it.is_asked_for)?;
@@ -190,7 +191,7 @@ fn of_certificate(now: &Situation<'_>, endpoints: &[ExternalEndpoint]) -> Option
 
 fn of_dukes(now: &Situation<'_>) -> Option<Shortcoming> {
     let service = Target::Sentinel.service(&now.wanted.names);
-    let is_pending = now.wanted.external.contains(&service)
+    let is_pending = now.wanted.discovery.external.contains(&service)
         && now.answering().any(|(_, report)| report.external.is_none());
     let message = "the Dukes open their external port in a rolling update; see Updated";
     is_pending.then(|| (Reason::RestartPending, message.to_owned()))

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use crate::{
     controller::{
-        memory::Memory,
+        memory::{ObjectsState, lasted},
         plan::input::{
             mode::{Change, workloads},
             view::Situation,
@@ -22,21 +22,21 @@ const COLLECTION: Duration = Duration::from_secs(10);
 const TERMINATION: Duration = Duration::from_mins(2);
 
 /// The workloads whose creation has to wait.
-pub(super) fn withheld(now: &Situation<'_>, memory: &Memory) -> Vec<ObjectId> {
+pub(super) fn withheld(now: &Situation<'_>, state: &ObjectsState) -> Vec<ObjectId> {
     let is_missing =
         |id: &ObjectId| !now.seen.live.contains_key(id) && !now.seen.lost.contains_key(id);
-    if !is_awaited(now, memory) {
+    if !is_awaited(now, state) {
         return Vec::new();
     }
     let all = workloads(&now.wanted.names).into_iter();
     all.filter(is_missing).collect()
 }
 
-fn is_awaited(now: &Situation<'_>, memory: &Memory) -> bool {
+fn is_awaited(now: &Situation<'_>, state: &ObjectsState) -> bool {
     // Once the pods are gone, a paused group gets no StatefulSet, and a shrinking group leaves out
     // volumes that may have the only copy.
     let may_wait = now.may(Change::Workloads) && now.holders_end() <= now.wanted.data;
-    let waited = Memory::lasted(memory.old_pods_since, now.seen.at);
+    let waited = lasted(state.old_pods_since, now.seen.at);
     may_wait
         && now.seen.old_pods.iter().any(|(_, pod)| {
             let limit = if pod.terminating {

@@ -15,7 +15,7 @@ use super::{Changes, mounts};
 use crate::{
     api::mover::Task,
     controller::{
-        memory::Memory,
+        memory::ObjectsState,
         observe::{DataPod, PodFacts},
         plan::{
             config::{rotation, settings::encryption},
@@ -41,7 +41,7 @@ const UNASKED: SignedDuration = SignedDuration::from_mins(2);
 
 /// The requests that are due; `changes` are the writes of this very plan.
 #[must_use]
-pub fn steps(now: &Situation<'_>, changes: &Changes, memory: &mut Memory) -> Vec<Step> {
+pub fn steps(now: &Situation<'_>, changes: &Changes, state: &mut ObjectsState) -> Vec<Step> {
     let time = now.seen.time;
     let behind: BTreeSet<&str> = rotation::with_former_files(now)
         .chain(encryption::with_former_files(now))
@@ -49,7 +49,7 @@ pub fn steps(now: &Situation<'_>, changes: &Changes, memory: &mut Memory) -> Vec
         .chain(with_former_stage(now))
         .collect();
     let is_recent = |since: &Timestamp| time.duration_since(*since) < UNASKED;
-    memory.stale_files_since = if rewrites_a_mounted_secret(now, changes)
+    state.stale_files_since = if rewrites_a_mounted_secret(now, changes)
         || rewrites_link_config(now, changes)
         || changes_gate_mode(now, changes)
         || changes_key(now, changes, one_pod::KEY)
@@ -58,11 +58,11 @@ pub fn steps(now: &Situation<'_>, changes: &Changes, memory: &mut Memory) -> Vec
     {
         Some(time)
     } else if behind.is_empty() {
-        memory.stale_files_since.filter(is_recent)
+        state.stale_files_since.filter(is_recent)
     } else {
-        memory.stale_files_since.or(Some(time))
+        state.stale_files_since.or(Some(time))
     };
-    let since = memory.stale_files_since.filter(is_recent);
+    let since = state.stale_files_since.filter(is_recent);
     let Some(since) = since.filter(|since| time.duration_since(*since) >= NEWS) else {
         return Vec::new();
     };

@@ -28,7 +28,7 @@ pub(crate) fn share_with_volumes(now: &Situation<'_>, rendered: &mut [Object]) {
         return;
     }
     let mut kept = vec![names.users_secret(), names.auth_secret(), names.ca_secret()];
-    kept.extend(now.wanted.bindings.generated.keys().cloned());
+    kept.extend(now.wanted.credentials.bindings.generated.keys().cloned());
     for object in rendered {
         let secret = object.downcast::<Secret>();
         if let Some(mut secret) = secret.filter(|it| kept.contains(&it.name_any())).cloned() {

@@ -12,7 +12,7 @@ use super::{
 use crate::{
     api::label,
     controller::{
-        memory::Memory,
+        memory::{ObjectsState, Outcomes, PodsState},
         plan::{
             config::{
                 credentials::{client, secret::may_write},
@@ -80,17 +80,19 @@ impl Writes {
         mut rendered: Vec<Object>,
         sizing: &Sizing,
         hostnames: &Hostnames,
-        memory: &mut Memory,
+        state: &mut ObjectsState,
+        pods_state: &mut PodsState,
+        outcomes: &Outcomes,
     ) -> Self {
         let successor = substitute_interim(now, &mut rendered);
         retention::share_with_volumes(now, &mut rendered);
         let renews = progress::renews_templates(now);
         let behind = template::keep(renews, &mut rendered, now.seen);
-        let holds = Holds::plan(now, &mut rendered, memory);
+        let holds = Holds::plan(now, &mut rendered, pods_state);
         let is_live =
             |it: &Object| now.seen.live.get(&it.id()).map(Object::hash) == Some(it.hash());
         let are_live = rendered.iter().all(is_live);
-        let mut changes = changes(rendered, now.seen, memory);
+        let mut changes = changes(rendered, now.seen, state, outcomes);
         let surplus = surplus(&changes.wanted, now.wanted, now.seen);
         let is_settled = are_live
             && !renews
@@ -99,11 +101,11 @@ impl Writes {
             && changes.slices.is_empty()
             && changes.others.is_empty()
             && surplus.is_empty()
-            && memory.refusals.is_empty()
-            && !changes.wanted.iter().any(|id| has_open_drift(id, memory));
-        let troubles = troubles(&changes, memory);
-        let held = unsafe_to_write(now, sizing, memory).into_iter();
-        for id in held.chain(old_pods::withheld(now, memory)) {
+            && outcomes.refusals.is_empty()
+            && !changes.wanted.iter().any(|id| has_open_drift(id, state));
+        let troubles = troubles(&changes, state, outcomes);
+        let held = unsafe_to_write(now, sizing, outcomes).into_iter();
+        for id in held.chain(old_pods::withheld(now, state)) {
             changes.hold_back(&id);
         }
         let mut deferred = Vec::new();
@@ -118,7 +120,7 @@ impl Writes {
             }
         }
         Self {
-            has_binding: has_binding(now, &changes, memory),
+            has_binding: has_binding(now, &changes, outcomes),
             is_settled,
             surplus,
             changes,
@@ -163,10 +165,10 @@ impl Writes {
     }
 }
 
-fn has_binding(now: &Situation<'_>, changes: &Changes, memory: &Memory) -> bool {
+fn has_binding(now: &Situation<'_>, changes: &Changes, outcomes: &Outcomes) -> bool {
     let binding = secret(now.wanted.names.binding_secret());
-    let is_created = changes.differs(&binding.to_string()) && !memory.is_foreign(&binding);
-    now.wanted.binding && (now.seen.live.contains_key(&binding) || is_created)
+    let is_created = changes.differs(&binding.to_string()) && !outcomes.is_foreign(&binding);
+    now.wanted.credentials.binding && (now.seen.live.contains_key(&binding) || is_created)
 }
 
 /// Replaces the rendered StatefulSet by one with the live claim template if the two differ, and returns the rendered one.
@@ -187,14 +189,15 @@ fn may_write_workload(now: &Situation<'_>, id: &ObjectId) -> bool {
 }
 
 /// The objects that would give pods foreign files, too little memory, or passwords that running servers do not accept.
-fn unsafe_to_write(now: &Situation<'_>, sizing: &Sizing, memory: &Memory) -> Vec<ObjectId> {
+fn unsafe_to_write(now: &Situation<'_>, sizing: &Sizing, outcomes: &Outcomes) -> Vec<ObjectId> {
     let names = &now.wanted.names;
     let is_unsafe = |id: &ObjectId| {
         let is_blocked = id.kind == Kind::StatefulSet && sizing.blocker.is_some();
         // The operator could not log in to the pods that an earlier Pipeline of this name has left.
-        let is_inaccessible = !now.wanted.passwords.is_known && now.seen.lost.contains_key(id);
+        let is_inaccessible =
+            !now.wanted.credentials.passwords.is_known && now.seen.lost.contains_key(id);
         (is_blocked && now.seen.live.contains_key(id))
-            || foreign_mount(names, id.kind, memory).is_some()
+            || foreign_mount(names, id.kind, outcomes).is_some()
             || is_inaccessible
     };
     let mut held: Vec<ObjectId> = workloads(names).into_iter().filter(is_unsafe).collect();

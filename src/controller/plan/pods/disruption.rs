@@ -166,11 +166,13 @@ pub(super) fn frees_room(now: &Situation<'_>) -> Option<u16> {
 fn replicas_for_writes(now: &Situation<'_>) -> usize {
     let configured = now
         .wanted
+        .config
         .live
         .get("min-replicas-to-write")
-        .filter(|_| !now.wanted.follow.read_only);
+        .filter(|_| !now.wanted.master.follow.read_only);
     let confirming = now
         .wanted
+        .master
         .durability
         .is_confirmed()
         .then(|| gate::confirmations(now.counted_pods()));
@@ -218,11 +220,11 @@ pub fn may_take_over(now: &Situation<'_>, pod: &DataPod) -> Result<(), String> {
 /// # Errors
 /// Why nobody may: a sentence for the budget's annotation, the same for as long as it is closed.
 pub fn may_be_evicted(now: &Situation<'_>) -> Result<(), &'static str> {
-    let keeps_data = |pod: &DataPod| now.wanted.persists && !is_volume_leaving(now, pod);
+    let keeps_data = |pod: &DataPod| now.wanted.pods.persists && !is_volume_leaving(now, pod);
     let is_only_one = is_alone(now);
     let is_unseen = now.seen.one_pod.host == Host::Forbidden;
     let has_replica = now.others().any(|pod| pod.facts.ready && now.keeps_up(pod));
-    let one_pod = now.wanted.one_pod.as_ref();
+    let one_pod = now.wanted.pods.one_pod.as_ref();
     if one_pod.is_some_and(|it| it.is_evictable) {
         return may_evict_one_pod(now);
     }
@@ -230,7 +232,7 @@ pub fn may_be_evicted(now: &Situation<'_>) -> Result<(), &'static str> {
         return Err(AWAITS_REPLICA);
     }
     if is_only_one && !now.seen.data.iter().all(keeps_data) {
-        return Err(match now.wanted.one_pod {
+        return Err(match now.wanted.pods.one_pod {
             None => ONLY_COPY,
             Some(_) if now.mode().is_paused => ONLY_COPY_PAUSED,
             Some(_) if is_unseen => DRAIN_UNSEEN,
@@ -260,7 +262,7 @@ pub fn may_be_evicted(now: &Situation<'_>) -> Result<(), &'static str> {
 
 /// The budget of a group of one pod at rest. It closes only while a restart would lose data that the volume should keep.
 fn may_evict_one_pod(now: &Situation<'_>) -> Result<(), &'static str> {
-    let Some(pod) = now.seen.first_pod().filter(|_| now.wanted.persists) else {
+    let Some(pod) = now.seen.first_pod().filter(|_| now.wanted.pods.persists) else {
         return Ok(());
     };
     if is_killed_before_it_has_saved(pod) {
@@ -318,7 +320,7 @@ fn restarts_soon(now: &Situation<'_>, pod: &DataPod) -> bool {
 
 /// Whether the group has one pod, and borrows a replica before that pod goes.
 fn waits_for_replica(now: &Situation<'_>) -> bool {
-    let one_pod = now.wanted.one_pod.as_ref();
+    let one_pod = now.wanted.pods.one_pod.as_ref();
     one_pod.is_some_and(|it| it.waits_for_replica)
 }
 
@@ -375,7 +377,7 @@ fn is_unused(now: &Situation<'_>, ordinal: u16, pod: Option<&DataPod>) -> bool {
     let (recorded, name) = (&now.seen.status.data_nodes, now.wanted.names.pod(ordinal));
     let is_new = !recorded.is_empty() && recorded.iter().all(|node| node.pod != name);
     // A borrowed replica is not worth waiting for.
-    let will_sync = now.has_majority() && now.wanted.one_pod.is_none();
+    let will_sync = now.has_majority() && now.wanted.pods.one_pod.is_none();
     let has_no_data = match pod {
         // With Dukes it is about to sync.
         Some(pod) if pod.facts.main != MainContainer::NeverRan => {
@@ -449,14 +451,14 @@ fn the_only_one_may_go(now: &Situation<'_>, pod: &DataPod) -> Result<(), String>
         return Err(unfinished);
     }
     let last_save = pod.answer.given().map(|report| report.last_save);
-    if now.wanted.persists && last_save == Some(LastSave::Fails) {
+    if now.wanted.pods.persists && last_save == Some(LastSave::Fails) {
         return Err(format!(
             "{} cannot save its data and would lose unsaved writes; free space on its volume, or \
              set spec.pipeline.replicas to 2 during the change",
             pod.facts.name
         ));
     }
-    if now.wanted.persists {
+    if now.wanted.pods.persists {
         let name = &pod.facts.name;
         return saves(pod).then_some(()).ok_or_else(|| {
             format!("{name} has the only copy of the data and has not applied the persistence settings yet")

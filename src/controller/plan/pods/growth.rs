@@ -6,7 +6,7 @@ use self::size::Size;
 use crate::{
     api::{ConditionType, Reason, maintenance::growth::GrowTo},
     controller::{
-        memory::Memory,
+        memory::{Observations, Outcomes, PodsState},
         plan::{input::view::Situation, step::Step},
     },
 };
@@ -37,7 +37,9 @@ impl Growth {
         size: Option<Size>,
         is_rewritten: bool,
         backup_bytes: Option<u64>,
-        memory: &mut Memory,
+        state: &mut PodsState,
+        observations: &Observations,
+        outcomes: &Outcomes,
     ) -> Self {
         let mut growth = Self {
             steps: size::record_on_claims(now),
@@ -45,12 +47,12 @@ impl Growth {
             memory: size.and_then(Size::lasting).max(size::applied(now)),
             ..Self::default()
         };
-        limit::plan(now, size, is_rewritten, memory, &mut growth);
+        limit::plan(now, size, is_rewritten, state, outcomes, &mut growth);
         let unplaced = size.and_then(|it| full_node::unplaced(now, it));
         growth
             .findings
             .extend(unplaced.map(|why| (Reason::GrowthBlocked, why)));
-        volumes::plan(now, backup_bytes, memory, &mut growth);
+        volumes::plan(now, backup_bytes, observations, outcomes, &mut growth);
         growth
     }
 }
@@ -71,8 +73,8 @@ fn is_reported(now: &Situation<'_>) -> bool {
 }
 
 /// The API server's reason for refusing this step before.
-fn refusal<'m>(step: &Step, memory: &'m Memory) -> Option<&'m String> {
+fn refusal<'m>(step: &Step, outcomes: &'m Outcomes) -> Option<&'m String> {
     let (target, content) = step.action.request()?;
-    let refusal = memory.refusals.get(&target);
+    let refusal = outcomes.refusals.get(&target);
     refusal.filter(|it| it.content == content)?.message.as_ref()
 }

@@ -32,7 +32,7 @@ pub(crate) enum Hibernation {
 
 impl Hibernation {
     pub(crate) fn of(now: &Situation<'_>) -> Self {
-        let (seen, lifecycle) = (now.seen, &now.wanted.lifecycle);
+        let (seen, lifecycle) = (now.seen, &now.wanted.pods.lifecycle);
         let live = seen.stateful_set(&now.wanted.names);
         let is_stopped = live.map_or(seen.data.is_empty(), |live| live.spec.replicas == Some(0));
         let stays = lifecycle.paused && seen.status.phase == Some(Phase::Hibernated);

@@ -17,7 +17,7 @@ use super::{disruption::CAUSED_BY_PODS, retained, roll, storage};
 use crate::{
     api::{ConditionType, Reason, Verdict, condition, label::ROLE_MASTER},
     controller::{
-        memory::Memory,
+        memory::{PodsState, lasted},
         observe::{DataPod, Observation, PodFacts, one_pod::Host},
         plan::{
             input::{Requirements, mode::Change, pods::OnePod, view::Situation},
@@ -50,20 +50,20 @@ const NO_VOLUME: [&str; 3] = [
 /// Whether this is a group of one pod whose spec gives up its data: by an explicit `emptyDir`, or as a cache.
 pub(crate) fn accepts_loss(now: &Situation<'_>) -> bool {
     let wanted = now.wanted;
-    let policy = wanted.live.get("maxmemory-policy");
+    let policy = wanted.config.live.get("maxmemory-policy");
     let is_cache = policy.is_some_and(|it| it.to_ascii_lowercase().starts_with("allkeys-"));
-    let one_pod = wanted.one_pod.as_ref();
+    let one_pod = wanted.pods.one_pod.as_ref();
     one_pod.is_some_and(|it| it.is_ephemeral || is_cache)
 }
 
 /// Sets the numbers of pods that a group of one pod has at this moment.
-pub(crate) fn select(wanted: &mut Requirements, seen: &Observation, memory: &mut Memory) {
-    let Some(OnePod { is_ephemeral, .. }) = wanted.one_pod else {
+pub(crate) fn select(wanted: &mut Requirements, seen: &Observation, state: &mut PodsState) {
+    let Some(OnePod { is_ephemeral, .. }) = wanted.pods.one_pod else {
         return;
     };
     let now = Situation::of(wanted, seen);
     let need = need(&now);
-    let has_given_up = has_given_up(&now, need.is_some(), memory);
+    let has_given_up = has_given_up(&now, need.is_some(), state);
     let need = need.filter(|_| !has_given_up);
     let has_more_servers = !now.has_one_server() || retained::pods_needed(&now) > 1;
     let needs_duke =
@@ -74,9 +74,9 @@ pub(crate) fn select(wanted: &mut Requirements, seen: &Observation, memory: &mut
     let is_evictable = !needs_duke && !keeps_duke && tolerates_eviction(&now);
     wanted.data = if need.is_some() { 2 } else { 1 };
     wanted.dukes = (needs_duke || keeps_duke).into();
-    wanted.one_pod = Some(OnePod {
+    wanted.pods.one_pod = Some(OnePod {
         is_evictable,
-        waits_for_replica: !wanted.lifecycle.paused && !has_given_up,
+        waits_for_replica: !wanted.pods.lifecycle.paused && !has_given_up,
         need,
         needs_duke,
         is_ephemeral,
@@ -85,16 +85,16 @@ pub(crate) fn select(wanted: &mut Requirements, seen: &Observation, memory: &mut
 
 /// Whether an eviction costs no data that the spec asks to keep, even if the hand-over during termination fails.
 fn tolerates_eviction(now: &Situation<'_>) -> bool {
-    let lifecycle = &now.wanted.lifecycle;
+    let lifecycle = &now.wanted.pods.lifecycle;
     let has_time = |pod: &DataPod| pod.facts.grace_period >= TIME_TO_BORROW;
     let hands_over = !lifecycle.paused && now.seen.first_pod().is_none_or(has_time);
     let is_expendable = accepts_loss(now) || lifecycle.volume_size.is_some();
-    now.wanted.persists || (is_expendable && hands_over)
+    now.wanted.pods.persists || (is_expendable && hands_over)
 }
 
 /// The first pod, if it is terminating and can still hand over to a replica. The last third of its grace period is for saving.
 fn terminating_master<'a>(now: &Situation<'a>) -> Option<&'a DataPod> {
-    let lifecycle = &now.wanted.lifecycle;
+    let lifecycle = &now.wanted.pods.lifecycle;
     let may_borrow = !lifecycle.paused && !lifecycle.hibernated && now.stage().is_none();
     let pod = now.seen.first_pod()?;
     let has_time = time_left(now, pod)? > pod.facts.grace_period / 3 + STOP_DELAY;
@@ -111,7 +111,7 @@ fn time_left(now: &Situation<'_>, pod: &DataPod) -> Option<Duration> {
 
 /// Keeps a terminating master serving while its replica starts. Without room, the wait helps only in a drain, which may add a node.
 pub(crate) fn delay_stop(now: &Situation<'_>) -> Option<Step> {
-    let borrows = now.wanted.one_pod.as_ref()?.need.is_some();
+    let borrows = now.wanted.pods.one_pod.as_ref()?.need.is_some();
     let pod = terminating_master(now).filter(|_| borrows)?;
     let is_recent = time_left(now, pod)? + DUKE_PATIENCE > pod.facts.grace_period;
     let has_duke = is_recent || !now.seen.dukes.is_empty();
@@ -130,7 +130,11 @@ fn stage(now: &Situation<'_>) -> Option<Stage> {
 
 /// Whether this is a group of one pod that needs no borrowed pod now.
 fn is_alone(now: &Situation<'_>) -> bool {
-    now.wanted.one_pod.as_ref().is_some_and(|it| !it.needs_duke)
+    now.wanted
+        .pods
+        .one_pod
+        .as_ref()
+        .is_some_and(|it| !it.needs_duke)
 }
 
 /// Why the group needs a second data pod.
@@ -158,7 +162,7 @@ fn need(now: &Situation<'_>) -> Option<String> {
         // A replica that has no copy yet cannot get one now, and may occupy the first pod's place.
         return has_copy.then(|| format!("{} is not back yet", names.pod(0)));
     };
-    if now.wanted.lifecycle.paused && now.live_data() <= Some(1) {
+    if now.wanted.pods.lifecycle.paused && now.live_data() <= Some(1) {
         return None;
     }
     let name = &first.facts.name;
@@ -173,14 +177,14 @@ fn need(now: &Situation<'_>) -> Option<String> {
 }
 
 fn needs_new_volume(now: &Situation<'_>, pod: &DataPod) -> bool {
-    let gets_first = now.wanted.lifecycle.volume_size.is_some() && pod.facts.claim.is_none();
+    let gets_first = now.wanted.pods.lifecycle.volume_size.is_some() && pod.facts.claim.is_none();
     gets_first || storage::outdated_claim(now, pod).is_some()
 }
 
 /// Whether the first pod would find its data again after a restart.
 fn keeps_data(now: &Situation<'_>) -> bool {
     let is_kept = |pod| !needs_new_volume(now, pod) && storage::deleted_claim(now, pod).is_none();
-    now.wanted.persists && now.seen.first_pod().is_some_and(is_kept)
+    now.wanted.pods.persists && now.seen.first_pod().is_some_and(is_kept)
 }
 
 /// Whether a borrowed pod lacks a node, a volume or quota. A mistake such as a wrong node selector does not count.
@@ -212,14 +216,14 @@ fn may_restart_in_place(now: &Situation<'_>) -> bool {
 }
 
 /// Whether the group has waited long enough for room, and behaves as a single server for a while.
-fn has_given_up(now: &Situation<'_>, needs_replica: bool, memory: &mut Memory) -> bool {
-    let waited = Memory::lasted(memory.no_room_since, now.seen.at);
+fn has_given_up(now: &Situation<'_>, needs_replica: bool, state: &mut PodsState) -> bool {
+    let waited = lasted(state.no_room_since, now.seen.at);
     if needs_replica && (ROOM_PATIENCE..ROOM_RETRY).contains(&waited) && may_restart_in_place(now) {
         return true;
     }
     let waits = needs_replica && waited < ROOM_RETRY && lacks_room(now);
-    let since = memory.no_room_since.unwrap_or(now.seen.at);
-    memory.no_room_since = (waits && may_restart_in_place(now)).then_some(since);
+    let since = state.no_room_since.unwrap_or(now.seen.at);
+    state.no_room_since = (waits && may_restart_in_place(now)).then_some(since);
     false
 }
 
@@ -287,7 +291,7 @@ fn keeps_volume(now: &Situation<'_>) -> bool {
 
 /// Why the group has a second data pod, as a sentence for the status.
 pub(crate) fn purpose(now: &Situation<'_>) -> Option<String> {
-    let need = now.wanted.one_pod.as_ref()?.need.as_ref()?;
+    let need = now.wanted.pods.one_pod.as_ref()?.need.as_ref()?;
     Some(format!("the operator borrows a replica because {need}"))
 }
 

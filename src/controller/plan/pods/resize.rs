@@ -17,7 +17,7 @@ use kube::ResourceExt as _;
 use crate::{
     api::{ResizePolicy, directive::is_same, label},
     controller::{
-        memory::Memory,
+        memory::Outcomes,
         observe::{DataPod, MainContainer, ResizeFacts},
         plan::{
             input::view::{Situation, current_revision},
@@ -91,7 +91,7 @@ pub(super) fn is_marked(pod: &DataPod) -> bool {
 }
 
 pub(super) fn is_resizable(now: &Situation<'_>, pod: &DataPod) -> bool {
-    now.wanted.lifecycle.resize_policy == ResizePolicy::InPlace
+    now.wanted.pods.lifecycle.resize_policy == ResizePolicy::InPlace
         && pod.facts.is_living()
         && pod.facts.main == MainContainer::Running
 }
@@ -112,7 +112,7 @@ pub(crate) fn marks(now: &Situation<'_>, wanted: &StatefulSet) -> Vec<Step> {
     };
     // The only copy cannot be replaced. The mark lets it be resized if the spec returns to its shape with other values.
     let is_irreplaceable =
-        !now.wanted.persists && now.seen.data.iter().filter(|it| it.facts.ready).count() == 1;
+        !now.wanted.pods.persists && now.seen.data.iter().filter(|it| it.facts.ready).count() == 1;
     let Some(mark) =
         shape(live).filter(|mark| is_irreplaceable || shape(wanted).as_ref() == Some(mark))
     else {
@@ -132,7 +132,7 @@ pub(crate) fn marks(now: &Situation<'_>, wanted: &StatefulSet) -> Vec<Step> {
 }
 
 /// The next step, or what it waits for. `None` if no pod is being resized.
-pub(crate) fn next(now: &Situation<'_>, memory: &Memory) -> Option<Result<Step, String>> {
+pub(crate) fn next(now: &Situation<'_>, outcomes: &Outcomes) -> Option<Result<Step, String>> {
     let is_master = |pod: &DataPod| now.master.is_some_and(|it| it.ordinal == pod.ordinal);
     let pods = now.seen.data.iter().filter(|pod| covers(now, pod));
     let pod = pods.min_by_key(|pod| (is_master(pod), Reverse(pod.ordinal)))?;
@@ -141,7 +141,7 @@ pub(crate) fn next(now: &Situation<'_>, memory: &Memory) -> Option<Result<Step, 
     let revision = current_revision(live)?;
     let target = Resources::requested(live.spec.template.spec.as_ref()?);
     Some(if !resize.requested.includes(&target) {
-        request(now, pod, target, memory)
+        request(now, pod, target, outcomes)
     } else if resize.actual.includes(&target) {
         let finish = |it| ApiRequest::FinishResize(it, revision.to_owned());
         Ok(step(pod, finish, "was resized in place"))
@@ -156,9 +156,9 @@ fn request(
     now: &Situation<'_>,
     pod: &DataPod,
     target: Resources,
-    memory: &Memory,
+    outcomes: &Outcomes,
 ) -> Result<Step, String> {
-    if let Some(wanted) = now.wanted.live.get("maxmemory") {
+    if let Some(wanted) = now.wanted.config.live.get("maxmemory") {
         let present = pod.answer.given().and_then(|it| it.config.get("maxmemory"));
         if !present.is_some_and(|present| is_same("maxmemory", wanted, present)) {
             let name = &pod.facts.name;
@@ -171,7 +171,7 @@ fn request(
         "is being resized in place",
     );
     let is_refused = resize.action.request().is_some_and(|(target, content)| {
-        let refusal = memory.refusals.get(&target);
+        let refusal = outcomes.refusals.get(&target);
         refusal.is_some_and(|it| it.content == content && it.failures >= ATTEMPTS)
     });
     Ok(if is_refused {

@@ -18,7 +18,7 @@ use crate::{
 
 /// The PVCs that pods would mount and that may hold data, by ordinal.
 fn claims<'a>(now: &Situation<'a>) -> impl Iterator<Item = (u16, &'a ClaimFacts)> + use<'a> {
-    let has_volumes = now.wanted.lifecycle.volume_size.is_some();
+    let has_volumes = now.wanted.pods.lifecycle.volume_size.is_some();
     let all = now.seen.claims.iter().map(|(at, claim)| (*at, claim));
     all.filter(move |(ordinal, claim)| {
         let is_mountable =
@@ -54,7 +54,7 @@ pub(crate) fn is_last_resort(now: &Situation<'_>, ordinal: u16) -> bool {
 pub(crate) fn pods_needed(now: &Situation<'_>) -> u16 {
     let last = if is_undecided(now) {
         // A backup is better than a superseded PVC.
-        let has_better = has_current_claim(now) || now.wanted.follow.origin.is_some();
+        let has_better = has_current_claim(now) || now.wanted.master.follow.origin.is_some();
         let retained = claims(now).filter(|(_, it)| it.inherited && !(it.superseded && has_better));
         retained.map(|(ordinal, _)| ordinal).max()
     } else {

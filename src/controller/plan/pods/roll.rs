@@ -164,7 +164,7 @@ pub(crate) fn select(
 
 /// What a user has to do once a supervised update has reached the master.
 fn supervision(now: &Situation<'_>) -> Option<Supervised> {
-    let is_supervised = now.wanted.lifecycle.master_update == MasterUpdateStrategy::Supervised;
+    let is_supervised = now.wanted.pods.lifecycle.master_update == MasterUpdateStrategy::Supervised;
     let master = &now.master.filter(|_| is_supervised)?.facts.name;
     let command = if now.wanted.data > 1 {
         format!("pipeline switchover {}", now.wanted.names.pipeline())
@@ -274,7 +274,7 @@ fn leave(now: &Situation<'_>, memory: &Memory) -> Option<Roll> {
 fn is_better_off_elsewhere(now: &Situation<'_>, master: &DataPod) -> bool {
     let is_steady =
         |heir: &DataPod| heir.facts.ready && heir.facts.has_been_so_for(STEADY, now.seen.time);
-    now.wanted.lifecycle.automatic_failover
+    now.wanted.pods.lifecycle.automatic_failover
         && master.facts.hindrance.is_some()
         && master.facts.has_been_so_for(UNREADY, now.seen.time)
         && heir(now).is_some_and(is_steady)
@@ -313,7 +313,7 @@ fn heir<'a>(now: &Situation<'a>) -> Option<&'a DataPod> {
 fn hand_over(now: &Situation<'_>, master: &DataPod, memory: &Memory, why: &str) -> Roll {
     // The Dukes do not know which of those on their lists are to leave, or out of their Services.
     let may_pick_leaver =
-        now.wanted.durability.is_confirmed() && scale::of_record(now) > now.wanted.data;
+        now.wanted.master.durability.is_confirmed() && scale::of_record(now) > now.wanted.data;
     let may_pick_hindered = now
         .seen
         .data
@@ -322,7 +322,13 @@ fn hand_over(now: &Situation<'_>, master: &DataPod, memory: &Memory, why: &str) 
     // A pod that has its PVC already saves a further switchover.
     let adds_claims = storage::first_without_claim(now).is_some();
     let heir = heir(now).filter(|_| may_pick_leaver || may_pick_hindered || adds_claims);
-    match hand_over::hand_over(now, master, heir.and_then(DataPod::address), memory, why) {
+    match hand_over::hand_over(
+        now,
+        master,
+        heir.and_then(DataPod::address),
+        &memory.outcomes,
+        why,
+    ) {
         Ok(step) => Roll::Step(step),
         Err(why) => Roll::Waiting(why),
     }

@@ -24,7 +24,7 @@ pub fn of_record(now: &Situation<'_>) -> u16 {
     match now.live_data() {
         // As long as somebody who stays lacks data, one who is to leave may have the only copy.
         Some(live) if live > wanted && room.is_none() && those_who_stay_hold(now).is_err() => live,
-        Some(live) if live > wanted && now.wanted.durability.is_confirmed() => {
+        Some(live) if live > wanted && now.wanted.master.durability.is_confirmed() => {
             let is_last_one_missed = now.seen.status.data_nodes.len() > usize::from(live);
             live.saturating_sub(u16::from(!is_last_one_missed))
         }

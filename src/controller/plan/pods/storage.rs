@@ -100,7 +100,7 @@ pub(crate) fn first_without_claim<'a>(now: &Situation<'a>) -> Option<&'a DataPod
 }
 
 pub(super) fn wanted_size(now: &Situation<'_>) -> Option<u64> {
-    quantity::bytes(&Quantity(now.wanted.lifecycle.volume_size.clone()?))
+    quantity::bytes(&Quantity(now.wanted.pods.lifecycle.volume_size.clone()?))
 }
 
 /// The bound PVCs that stay and are smaller than the spec asks.
@@ -116,7 +116,10 @@ fn undersized<'a>(now: &Situation<'a>) -> impl Iterator<Item = &'a ClaimFacts> {
 pub(crate) fn expansions(now: &Situation<'_>, is_interim: bool) -> Vec<Step> {
     let wanted = wanted_size(now);
     let expand = |claim: &ClaimFacts| {
-        let (size, volume) = (now.wanted.lifecycle.volume_size.clone()?, &claim.volume);
+        let (size, volume) = (
+            now.wanted.pods.lifecycle.volume_size.clone()?,
+            &claim.volume,
+        );
         let is_due = volume.request < wanted || (volume.request > wanted && volume.error.is_some());
         let why = format!("expanding {} to {size}", claim.name);
         is_due
@@ -174,7 +177,7 @@ pub(crate) fn progress(now: &Situation<'_>) -> Option<(Reason, String)> {
 
 /// The capacity of the smallest volume as a quantity, which is zero until one is bound.
 pub(crate) fn size(now: &Situation<'_>) -> Option<String> {
-    now.wanted.lifecycle.volume_size.as_ref()?;
+    now.wanted.pods.lifecycle.volume_size.as_ref()?;
     let smallest = claims(now).filter_map(|claim| claim.volume.capacity).min();
     Some(spelled(smallest.unwrap_or(0)))
 }

@@ -15,7 +15,7 @@ use super::storage;
 use crate::{
     api::{Reason, label::Component},
     controller::{
-        memory::Memory,
+        memory::PodsState,
         observe::DataPod,
         plan::{
             input::view::{Situation, current_revision},
@@ -56,11 +56,11 @@ impl Hold {
 pub(crate) fn check(
     now: &Situation<'_>,
     (trial, subject): (Trial, &str),
-    memory: &mut Memory,
+    state: &mut PodsState,
     steps: &mut Vec<Step>,
 ) -> Option<Hold> {
     let mut verdict_of = |trial: &Trial| {
-        let (verdict, is_due) = memory.admissions.read(&trial.key, now.seen.at);
+        let (verdict, is_due) = state.admissions.read(&trial.key, now.seen.at);
         if is_due {
             let why = format!("checking the admission of {subject}");
             let target = Target::new(&trial.pod.name_any(), "");

@@ -26,7 +26,10 @@ const RELEVANT: Duration = Duration::from_mins(5);
 pub(super) fn full(now: &Situation<'_>, memory: &Memory) -> Option<String> {
     let error = |pod: &DataPod| {
         let kinds = [Incident::DiskFull, Incident::WriteFailed];
-        memory.incidents.latest(pod, &kinds, RELEVANT, now.seen.at)
+        memory
+            .observations
+            .incidents
+            .latest(pod, &kinds, RELEVANT, now.seen.at)
     };
     let first = error(now.seen.data.iter().find(|pod| now.cannot_write(pod))?);
     let (pods, remedy) = with_remedy(now, |pod| now.cannot_write(pod) && error(pod) == first)?;
@@ -43,7 +46,11 @@ pub(super) fn low(now: &Situation<'_>, memory: &Memory) -> Option<String> {
     let mut conditions = now.seen.status.conditions.iter();
     let is_reported = conditions.any(|it| it.reason == Reason::DiskLow.as_str());
     let is_low = |pod: &DataPod, reserved_percent: u64| {
-        let found = memory.incidents.disk(pod).zip(pod.answer.given());
+        let found = memory
+            .observations
+            .incidents
+            .disk(pod)
+            .zip(pod.answer.given());
         found.is_some_and(|(disk, report)| {
             // A snapshot or AOF rewrite writes a second copy. That is no larger than the data in memory, or than the present files.
             let used = disk.total_bytes.saturating_sub(disk.available_bytes);
@@ -57,7 +64,12 @@ pub(super) fn low(now: &Situation<'_>, memory: &Memory) -> Option<String> {
             disk.available_bytes < needed + margin + disk.total_bytes / 100 * reserved_percent
         })
     };
-    let is_on_disk = now.wanted.sizing.as_ref().is_none_or(|it| it.files == 0);
+    let is_on_disk = now
+        .wanted
+        .config
+        .sizing
+        .as_ref()
+        .is_none_or(|it| it.files == 0);
     let may_be_evicted =
         |pod: &&DataPod| is_on_disk && pod.facts.claim.is_none() && is_low(pod, EVICTION_PERCENT);
     if let Some((pods, _)) = with_remedy(now, may_be_evicted) {
@@ -76,7 +88,7 @@ pub(super) fn low(now: &Situation<'_>, memory: &Memory) -> Option<String> {
 
 /// A limit on an `emptyDir` does not show in its file system. All pods reach it together, and the kubelet then evicts them.
 fn near_eviction(now: &Situation<'_>, is_reported: bool) -> Option<String> {
-    let limit = now.wanted.sizing.as_ref()?.disk?;
+    let limit = now.wanted.config.sizing.as_ref()?.disk?;
     let dataset = now.servers().map(|(_, it)| it.usage.dataset).max()?;
     let needed = dataset * 2 + if is_reported { dataset / 2 } else { 0 };
     (needed > limit).then(|| {
@@ -105,7 +117,13 @@ pub(super) fn more_space(now: &Situation<'_>, pod: &DataPod) -> String {
         let claim = now.seen.claims.get(&pod.ordinal);
         let more = remedy::more_storage(now.wanted, claim.and_then(|it| it.volume.capacity));
         format!("{more}, or free space in /data")
-    } else if now.wanted.sizing.as_ref().is_some_and(|it| it.files > 0) {
+    } else if now
+        .wanted
+        .config
+        .sizing
+        .as_ref()
+        .is_some_and(|it| it.files > 0)
+    {
         "raise spec.pipeline.storage.emptyDir.sizeLimit, or free space in /data".to_owned()
     } else {
         "free space on the node or in /data".to_owned()
@@ -121,7 +139,7 @@ pub(super) fn deleted(now: &Situation<'_>) -> Option<String> {
         .filter(|pod| pod.facts.is_living() && pod.ordinal < now.wanted.data);
     let claims = pods.filter_map(|pod| storage::deleted_claim(now, pod));
     let claims: Vec<&str> = claims.map(|claim| claim.name.as_str()).collect();
-    let first = if now.wanted.data == 1 && now.wanted.one_pod.is_none() {
+    let first = if now.wanted.data == 1 && now.wanted.pods.one_pod.is_none() {
         "set spec.pipeline.replicas to 2 and "
     } else {
         ""

@@ -15,7 +15,7 @@ use jiff::{SignedDuration, Timestamp};
 use crate::{
     api::{FailoverKind, LastMaster, PipelineStatus, Timings, label},
     controller::{
-        memory::Memory,
+        memory::{Memory, StatusState},
         observe::{DataPod, MainContainer},
         plan::input::view::Situation,
     },
@@ -91,7 +91,7 @@ fn timings(stages: &BTreeMap<String, u64>) -> Timings {
 
 /// Who asked for it, if that is known.
 fn ordered(now: &Situation<'_>, memory: &Memory, former: &LastMaster, to: &str) -> Option<String> {
-    let taken = memory.accepted_move.as_ref().filter(|taken| {
+    let taken = memory.outcomes.accepted_move.as_ref().filter(|taken| {
         let age = now.seen.at.saturating_duration_since(taken.at);
         taken.from.to_string() == former.address && age < ORDER_LIFE
     });
@@ -134,13 +134,13 @@ fn observed(now: &Situation<'_>, memory: &Memory, former: &LastMaster) -> (Failo
 
 /// Keeps in mind that the recorded master lives. Whoever takes its place is not kept before it is recorded, too: until
 /// then it has to be told what became of the one before.
-pub fn remember(now: &Situation<'_>, memory: &mut Memory) {
+pub(crate) fn remember(now: &Situation<'_>, state: &mut StatusState) {
     let recorded = now.seen.status.last_master.as_ref();
     let is_recorded =
         |address: &SocketAddr| recorded.is_some_and(|last| last.address == address.to_string());
     let living = now.master.filter(|pod| pod.facts.is_living());
     if let Some(address) = living.and_then(DataPod::address).filter(is_recorded) {
-        memory.living_master = Some(address);
+        state.living_master = Some(address);
     }
 }
 
@@ -154,7 +154,10 @@ fn vanished(now: &Situation<'_>, memory: &Memory, former: &LastMaster) -> (Failo
     if uid.is_some_and(|uid| now.seen.ended.contains(uid)) {
         return (FailoverKind::Order, format!("{name} was stopped"));
     }
-    let living = memory.living_master.map(|address| address.to_string());
+    let living = memory
+        .status
+        .living_master
+        .map(|address| address.to_string());
     if living.as_ref() == Some(&former.address) {
         let why = format!("{name} was removed without a graceful shutdown");
         return (FailoverKind::Outage, why);

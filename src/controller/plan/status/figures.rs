@@ -39,7 +39,7 @@ impl Figures {
     /// Reads them off what was seen and what is wanted.
     #[must_use]
     pub fn of(now: &Situation<'_>) -> Self {
-        let encryption = now.wanted.encryption.as_ref();
+        let encryption = now.wanted.config.encryption.as_ref();
         let present = encryption.and_then(|wish| wish.present.as_ref());
         let [archiver, link] = [Task::Archive, Task::Link].map(|task| now.seen.mover(task));
         Self {

@@ -116,7 +116,7 @@ pub(super) fn by_dukes(now: &Situation<'_>) -> Verdict {
             format!("{name} has been restarted and is not master yet"),
         );
     }
-    if now.wanted.follow.read_only {
+    if now.wanted.master.follow.read_only {
         let message = format!("{name} is master; spec.readOnly makes it reject writes");
         return Verdict::new(
             ConditionType::MasterAvailable,
@@ -136,7 +136,7 @@ pub(super) fn by_dukes(now: &Situation<'_>) -> Verdict {
         );
     }
     let following = figures::replicas_in_sync(now);
-    let needed = now.wanted.live.get("min-replicas-to-write");
+    let needed = now.wanted.config.live.get("min-replicas-to-write");
     let needed = needed.and_then(|number| number.parse::<usize>().ok());
     if let Some(needed) = needed.filter(|needed| following < *needed) {
         return no(

@@ -140,7 +140,7 @@ fn no_storage_class(now: &Situation<'_>) -> Option<String> {
     } else {
         ""
     };
-    now.wanted.lifecycle.volume_size.as_ref()?;
+    now.wanted.pods.lifecycle.volume_size.as_ref()?;
     Some(format!(
         "the PVC {} gets no volume, because the cluster has no default StorageClass; set spec.pipeline.storage.storageClassName \
          to a class from kubectl get storageclass{otherwise}",

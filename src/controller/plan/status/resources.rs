@@ -84,12 +84,18 @@ fn threshold(now: &Situation<'_>, reason: Reason) -> u64 {
 fn connections(now: &Situation<'_>, memory: &Memory) -> Finding {
     let reason = Reason::ConnectionsExhausted;
     let pod = now.seen.data.iter().find(|pod| match &pod.answer {
-        Answer::Given(_) => memory.exhaustion.lacks_connections(pod),
+        Answer::Given(_) => memory.status.exhaustion.lacks_connections(pod),
         Answer::Missing(error) => error.is_max_clients(),
         Answer::NotAsked => false,
     })?;
     // A second directive in the other field would contradict the first.
-    let is_set = now.wanted.file.live.split(' ').any(|it| it == "maxclients");
+    let is_set = now
+        .wanted
+        .config
+        .file
+        .live
+        .split(' ')
+        .any(|it| it == "maxclients");
     let place = if is_set {
         ""
     } else {
@@ -107,7 +113,7 @@ fn memory_full(now: &Situation<'_>, sizing: &Sizing, memory: &Memory) -> Finding
     let usage = &master.answer.given()?.usage;
     let cannot_evict = usage.policy == "noeviction"
         || (!usage.evicts_any_key() && usage.exceeded_milliseconds > 1_000);
-    (memory.exhaustion.lacks_memory(master) && cannot_evict).then(|| {
+    (memory.status.exhaustion.lacks_memory(master) && cannot_evict).then(|| {
         let more = if sizing.derives_max_memory() {
             remedy::more_memory(now.wanted)
         } else {
@@ -126,7 +132,7 @@ fn memory_full(now: &Situation<'_>, sizing: &Sizing, memory: &Memory) -> Finding
 
 /// With cgroup v2 the kernel kills the whole container, and the kubelet reports it. With v1 the agent survives and does.
 fn killed(now: &Situation<'_>, pod: &DataPod, memory: &Memory) -> Finding {
-    let age = |kind| memory.incidents.age(pod, kind, now.seen.at);
+    let age = |kind| memory.observations.incidents.age(pod, kind, now.seen.at);
     let is_recent = |age: Option<Duration>| age.is_some_and(|age| age < SHOWN);
     let (reason, what) = if is_recent(oom_age(now, pod, memory)) {
         (Reason::OomKilled, "ran out of memory and was OOM-killed")
@@ -147,6 +153,7 @@ pub(super) fn oom_age(now: &Situation<'_>, pod: &DataPod, memory: &Memory) -> Op
     let by_kubelet = pod.facts.oom_killed_at;
     let by_kubelet = by_kubelet.map(|at| now.seen.time.duration_since(at).unsigned_abs());
     let by_agent = memory
+        .observations
         .incidents
         .age(pod, Incident::OutOfMemory, now.seen.at);
     by_kubelet.into_iter().chain(by_agent).min()
@@ -160,14 +167,17 @@ fn clients(now: &Situation<'_>, sizing: &Sizing, memory: &Memory) -> Option<(Rea
     }
     // Redis before 7.4 does not count all of these, so the agents also read them from the log.
     let counted = memory
+        .config
         .replication
         .disconnected_at
         .map(|at| now.seen.at.saturating_duration_since(at));
     let pod = now.seen.data.iter().find(|pod| {
         let is_master = now.master.is_some_and(|it| it.ordinal == pod.ordinal);
-        let logged = memory
-            .incidents
-            .age(pod, Incident::ClientDisconnected, now.seen.at);
+        let logged =
+            memory
+                .observations
+                .incidents
+                .age(pod, Incident::ClientDisconnected, now.seen.at);
         let mut ages = counted.filter(|_| is_master).into_iter().chain(logged);
         ages.any(|age| age < DISCONNECTS_SHOWN)
     });
@@ -203,7 +213,10 @@ fn unprotected(now: &Situation<'_>, sizing: &Sizing) -> Finding {
     let master = now.master.filter(|_| !sizing.derives_max_memory())?;
     let usage = &master.answer.given()?.usage;
     let Some(limit) = master.facts.memory_limit else {
-        let (reason, reserved) = (Reason::AboveRequest, now.wanted.sizing.as_ref()?.reserved?);
+        let (reason, reserved) = (
+            Reason::AboveRequest,
+            now.wanted.config.sizing.as_ref()?.reserved?,
+        );
         let message = format!(
             "the data is near or above the memory request of {}, so nodes that run short of memory may evict all copies at \
              once; set a memory request and limit of 2.5 times the data size in spec.pipeline.resources",

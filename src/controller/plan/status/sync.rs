@@ -6,7 +6,7 @@ use super::{disk, resources};
 use crate::{
     api::{ConditionStatus, ConditionType, Reason, SyncProgress, Verdict},
     controller::{
-        memory::Memory,
+        memory::{Memory, lasted},
         observe::{DataPod, incident::Incident},
         plan::{
             input::{remedy, view::Situation},
@@ -59,7 +59,7 @@ pub(super) fn explain(plain: Verdict, now: &Situation<'_>, memory: &Memory) -> V
 }
 
 fn failing(now: &Situation<'_>, memory: &Memory) -> Option<String> {
-    memory.replication.backoff()?;
+    memory.config.replication.backoff()?;
     let pod = now.others().find(|pod| !now.says_in_sync(pod))?;
     let cause = cause(now, now.master?, pod, memory);
     Some(format!(
@@ -70,7 +70,7 @@ fn failing(now: &Situation<'_>, memory: &Memory) -> Option<String> {
 
 /// The cause that the latest incident suggests, with its remedy.
 fn cause(now: &Situation<'_>, master: &DataPod, replica: &DataPod, memory: &Memory) -> String {
-    let age = |pod, kind| memory.incidents.age(pod, kind, now.seen.at);
+    let age = |pod, kind| memory.observations.incidents.age(pod, kind, now.seen.at);
     let sizes = now.seen.status.memory.unwrap_or_default();
     let later = format!(
         "until the sync has finished, then {}",
@@ -106,7 +106,7 @@ fn cause(now: &Situation<'_>, master: &DataPod, replica: &DataPod, memory: &Memo
             "the master has reached maxclients; close idle connections or raise maxclients",
         ),
     ];
-    let lasted = Memory::lasted(memory.replication.failing_since(), now.seen.at);
+    let lasted = lasted(memory.config.replication.failing_since(), now.seen.at);
     let max_age = RELEVANT.min(lasted + LEAD);
     let suspects = suspects.into_iter();
     let recent = suspects.filter_map(|(age, cause)| Some((age.filter(|it| *it < max_age)?, cause)));
@@ -114,9 +114,11 @@ fn cause(now: &Situation<'_>, master: &DataPod, replica: &DataPod, memory: &Memo
     let known = latest.map(|(_, cause)| cause.to_owned());
     let logged = || {
         let kinds = [Incident::SyncFailed, Incident::WriteFailed];
-        let (_, detail) = memory
-            .incidents
-            .latest(replica, &kinds, max_age, now.seen.at)?;
+        let (_, detail) =
+            memory
+                .observations
+                .incidents
+                .latest(replica, &kinds, max_age, now.seen.at)?;
         Some(format!(
             "{detail}; check its log and that of {}",
             master.facts.name
@@ -148,6 +150,7 @@ fn diverged(now: &Situation<'_>) -> Option<String> {
 fn set_aside(now: &Situation<'_>, memory: &Memory) -> Option<String> {
     let age = |pod| {
         memory
+            .observations
             .incidents
             .age(pod, Incident::DataSetAside, now.seen.at)
     };

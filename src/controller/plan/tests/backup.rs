@@ -275,7 +275,7 @@ fn no_backup_starts_while_suspended_hibernated_or_restoring() {
     let changes: [fn(&mut Scene); 3] = [
         |scene| request(scene).is_suspended = true,
         |scene| {
-            scene.wanted.lifecycle.hibernated = true;
+            scene.wanted.pods.lifecycle.hibernated = true;
             scene.seen.data.clear();
             scene.live(0, "", 0);
         },
@@ -381,7 +381,7 @@ fn suspended_backups_are_never_overdue() {
 #[test]
 fn a_refused_hibernation_does_not_stop_backups() {
     let scene = &mut scene(false);
-    scene.wanted.lifecycle.hibernated = true;
+    scene.wanted.pods.lifecycle.hibernated = true;
     assert!(starts(scene));
 }
 

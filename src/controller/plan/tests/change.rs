@@ -203,7 +203,7 @@ fn a_duke_that_was_asked_is_given_time() {
     let mut scene = stale();
     renew(&mut scene, 1);
     renew(&mut scene, 2);
-    scene.memory.failover_asked = Some(scene.seen.at);
+    scene.memory.outcomes.failover_asked = Some(scene.seen.at);
     assert_eq!(scene.steps(), [""; 0]);
     scene.wait(hand_over::FAILOVER_PAUSE);
     assert_eq!(scene.steps(), ["FailOver by 10.0.1.1"]);
@@ -214,8 +214,8 @@ fn asked(from: u16, attempts: u32) -> Scene {
     let mut scene = stale();
     renew(&mut scene, 1);
     renew(&mut scene, 2);
-    scene.memory.failover_asked = Some(scene.seen.at);
-    scene.memory.accepted_move = Some(AcceptedMove {
+    scene.memory.outcomes.failover_asked = Some(scene.seen.at);
+    scene.memory.outcomes.accepted_move = Some(AcceptedMove {
         from: node(from),
         why: String::new(),
         at: scene.seen.at,
@@ -365,7 +365,7 @@ fn a_pod_beyond_the_wanted_number_is_not_rolled() {
 #[test]
 fn a_directive_is_set_where_it_differs_and_a_refused_one_once() {
     let mut scene = Scene::settled(2, 3);
-    scene.wanted.live = BTreeMap::from([("maxmemory".to_owned(), "1mb".to_owned())]);
+    scene.wanted.config.live = BTreeMap::from([("maxmemory".to_owned(), "1mb".to_owned())]);
     let mut same = master(100);
     same.config
         .insert("maxmemory".to_owned(), "1048576".to_owned());
@@ -377,7 +377,7 @@ fn a_directive_is_set_where_it_differs_and_a_refused_one_once() {
         directive: "maxmemory".to_owned(),
     };
     let refusal = Some("ERR no".to_owned());
-    scene.memory.attempts.insert(
+    scene.memory.outcomes.attempts.insert(
         setting,
         Attempt {
             value: "1mb".to_owned(),
@@ -399,7 +399,7 @@ fn a_directive_is_set_where_it_differs_and_a_refused_one_once() {
 fn a_duke_with_another_setting_is_told() {
     let mut scene = Scene::settled(3, 3);
     let option = "down-after-milliseconds".to_owned();
-    scene.wanted.duke_settings = BTreeMap::from([(option.clone(), "2000".to_owned())]);
+    scene.wanted.config.duke_settings = BTreeMap::from([(option.clone(), "2000".to_owned())]);
     for index in 0..3 {
         let value = if index == 1 { "1000" } else { "2000" };
         scene

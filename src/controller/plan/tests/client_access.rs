@@ -29,7 +29,7 @@ fn guarded(access: &ClientAccess) -> Scene {
 }
 
 fn want(scene: &mut Scene, access: &ClientAccess) {
-    scene.wanted.clients = Some(Decision::from(access.clone()));
+    scene.wanted.credentials.clients = Some(Decision::from(access.clone()));
 }
 
 /// A server says who may log in, or that it does not tell.
@@ -138,7 +138,13 @@ fn config_get_is_granted_and_revoked_on_running_servers_without_leaving_ready() 
     let (_, _, phase) = scene.said(ConditionType::CredentialsApplied);
     assert_eq!(phase, Phase::Ready);
 
-    scene.wanted.clients.as_mut().unwrap().reads_config = true;
+    scene
+        .wanted
+        .credentials
+        .clients
+        .as_mut()
+        .unwrap()
+        .reads_config = true;
     let granted = told(&[0, 2], 1).into_iter().map(|it| it + " +config|get");
     assert_eq!(scene.steps(), granted.collect::<Vec<_>>());
 }
@@ -167,7 +173,7 @@ fn servers_that_take_no_passwords_are_told_of_once_when_there_are_some() {
 fn what_is_wrong_with_the_users_secret_is_told_and_costs_nothing() {
     let one = client::access(["one"]);
     let mut scene = guarded(&one);
-    scene.wanted.clients = Some(Decision {
+    scene.wanted.credentials.clients = Some(Decision {
         missing: Some((Reason::PasswordUnusable, "Secret/app is missing".to_owned())),
         ..one.into()
     });
@@ -183,7 +189,13 @@ fn what_is_wrong_with_the_users_secret_is_told_and_costs_nothing() {
 /// A group with a generated password, whose master the operator has seen with two refusals.
 fn generated() -> Scene {
     let mut scene = guarded(&client::access(["one"]));
-    scene.wanted.clients.as_mut().unwrap().generated_in = Some("pipeline-tea-auth".to_owned());
+    scene
+        .wanted
+        .credentials
+        .clients
+        .as_mut()
+        .unwrap()
+        .generated_in = Some("pipeline-tea-auth".to_owned());
     assert_eq!(warning_after(&mut scene, 2, false), None);
     scene
 }
@@ -225,14 +237,20 @@ fn the_warning_ends_with_the_refusals_and_is_only_for_a_generated_password() {
     scene.seen.at += Duration::from_mins(7);
     assert_eq!(warning_after(&mut scene, 9, false), None);
     assert!(warning_after(&mut scene, 10, false).is_some());
-    scene.wanted.clients.as_mut().unwrap().generated_in = None;
+    scene
+        .wanted
+        .credentials
+        .clients
+        .as_mut()
+        .unwrap()
+        .generated_in = None;
     assert_eq!(warning_after(&mut scene, 20, false), None);
 }
 
 #[test]
 fn a_spec_that_cannot_be_followed_changes_no_password() {
     let mut scene = guarded(&client::access(["one"]));
-    scene.wanted.clients = None;
+    scene.wanted.credentials.clients = None;
     assert_eq!(scene.steps(), [""; 0]);
 }
 

@@ -47,7 +47,7 @@ fn asked_for(text: &str) -> Scene {
     for ordinal in 0..3 {
         restart(&mut scene, ordinal, FORMER);
     }
-    scene.wanted.file = ConfigFile {
+    scene.wanted.config.file = ConfigFile {
         text: text.to_owned(),
         live: String::new(),
     };
@@ -146,7 +146,7 @@ fn a_line_that_is_refused_stops_one_pod_and_is_in_nobody_elses_file() {
 fn a_server_that_loads_is_told_nothing_yet() {
     let mut scene = asked_for(FORMER);
     let wish = ("maxmemory".to_owned(), "1mb".to_owned());
-    scene.wanted.live = [wish].into();
+    scene.wanted.config.live = [wish].into();
     let mut told = |loading| {
         let report = started(follower(0, 100), FORMER);
         scene.data(2, NodeReport { loading, ..report });
@@ -167,7 +167,11 @@ fn whoever_starts_reads_what_running_servers_wrote_last() {
     prove(&mut scene, &former, 3);
     let logs = "appendonly".to_owned();
     let mut text = |wish: &str, told: &str| {
-        scene.wanted.live.insert(logs.clone(), wish.to_owned());
+        scene
+            .wanted
+            .config
+            .live
+            .insert(logs.clone(), wish.to_owned());
         for ordinal in 0..3 {
             let mut report = scene.pod(ordinal).answer.given().cloned().unwrap();
             report.config.insert(logs.clone(), told.to_owned());
@@ -190,6 +194,7 @@ fn who_is_silent_may_have_a_log_that_is_newer_than_all_else() {
     prove(&mut scene, &former, 3);
     scene
         .wanted
+        .config
         .live
         .insert("appendonly".to_owned(), "no".to_owned());
     for ordinal in 0..3 {
@@ -215,7 +220,11 @@ fn a_group_that_is_down_starts_with_the_kind_of_data_that_it_has() {
         assert_eq!(tried.text, format!("{text}{}", line(before)));
         let ordinal = tried.pod.trim_start_matches("pipeline-tea-");
         let logs = "appendonly".to_owned();
-        scene.wanted.live.insert(logs.clone(), wanted.to_owned());
+        scene
+            .wanted
+            .config
+            .live
+            .insert(logs.clone(), wanted.to_owned());
         let mut up = |ordinal, report, told: &str| {
             let mut report = started(report, &text);
             report.config.insert(logs.clone(), told.to_owned());
@@ -235,7 +244,7 @@ fn pods_speak_tls_whose_group_refuses_a_line() {
     let mut scene = asked_for(CHANGED);
     scene.write_files();
     fail(&mut scene, 2);
-    scene.wanted.file.text = with_tls(CHANGED);
+    scene.wanted.config.file.text = with_tls(CHANGED);
     scene.write_files();
     let files = scene.files();
     assert_eq!(files.proven, with_tls(FORMER));
@@ -253,13 +262,13 @@ fn a_pod_that_starts_while_the_group_gives_up_tls_is_left_alone() {
     let mut scene = asked_for(&with_tls(FORMER));
     scene.write_files();
     scene.mute_data(2);
-    scene.wanted.file.text = FORMER.to_owned();
+    scene.wanted.config.file.text = FORMER.to_owned();
     scene.write_files();
     let files = scene.files();
     assert_eq!(files.proven, FORMER);
     assert_eq!(files.outdated, [].into());
     // The other way round it would never be ready.
-    scene.wanted.file.text = with_tls(FORMER);
+    scene.wanted.config.file.text = with_tls(FORMER);
     scene.write_files();
     assert_eq!(scene.files().outdated.len(), 1);
 }
@@ -269,7 +278,7 @@ fn a_line_that_is_taken_out_again_lets_the_pod_come_back() {
     let mut scene = asked_for(CHANGED);
     scene.write_files();
     fail(&mut scene, 2);
-    scene.wanted.file.text = FORMER.to_owned();
+    scene.wanted.config.file.text = FORMER.to_owned();
     scene.write_files();
     let files = scene.files();
     assert_eq!(files.candidate, None);
@@ -287,7 +296,7 @@ fn a_corrected_line_is_tried_by_the_same_pod() {
     scene.write_files();
     fail(&mut scene, 2);
     let right = CHANGED.replace("nowhere", "there");
-    scene.wanted.file.text.clone_from(&right);
+    scene.wanted.config.file.text.clone_from(&right);
     scene.write_files();
     let tried = candidate(&scene).unwrap();
     assert_eq!((tried.pod.as_str(), tried.text), ("pipeline-tea-2", right));
@@ -297,7 +306,7 @@ fn a_corrected_line_is_tried_by_the_same_pod() {
 #[test]
 fn nothing_is_tried_while_running_servers_refuse_what_they_take_live() {
     let mut scene = asked_for(&format!("maxmemory banana\n{CHANGED}"));
-    scene.wanted.live = BTreeMap::from([("maxmemory".to_owned(), "banana".to_owned())]);
+    scene.wanted.config.live = BTreeMap::from([("maxmemory".to_owned(), "banana".to_owned())]);
     let sent = scene.write_files();
     assert!(
         sent.iter().all(|step| step.starts_with("SetNode")),
@@ -312,11 +321,15 @@ fn nothing_is_tried_while_running_servers_refuse_what_they_take_live() {
         refusal: refusal.map(str::to_owned),
     };
     let refusal = tried(Some("ERR argument must be a memory value"));
-    scene.memory.attempts.insert(setting.clone(), refusal);
+    scene
+        .memory
+        .outcomes
+        .attempts
+        .insert(setting.clone(), refusal);
     assert_eq!(scene.write_files(), [""; 0]);
     assert!(applied(&mut scene).1.contains("must be a memory value"));
 
-    scene.memory.attempts.insert(setting, tried(None));
+    scene.memory.outcomes.attempts.insert(setting, tried(None));
     assert_eq!(scene.write_files(), [WRITE]);
 }
 
@@ -354,7 +367,7 @@ fn in_a_group_that_is_down_one_pod_tries_the_text() {
 fn a_group_without_a_first_master_has_nothing_to_prove_with() {
     let mut scene = Scene::fresh(3, 3);
     prove(&mut scene, CHANGED, 3);
-    scene.wanted.file.text = FORMER.to_owned();
+    scene.wanted.config.file.text = FORMER.to_owned();
     for ordinal in 0..3 {
         scene.mute_data(ordinal);
     }
@@ -421,11 +434,11 @@ fn a_pod_that_has_never_answered_is_no_proof() {
 fn nobody_starts_with_a_log_before_it_is_whole() {
     const LOGGED: &str = "databases 16\nappendonly yes\n";
     let mut scene = Scene::settled(1, 3);
-    scene.wanted.persists = true;
+    scene.wanted.pods.persists = true;
     scene.live(1, "r2", 3);
     prove(&mut scene, FORMER, 1);
-    scene.wanted.file.text = LOGGED.to_owned();
-    scene.wanted.live = [("appendonly".to_owned(), "yes".to_owned())].into();
+    scene.wanted.config.file.text = LOGGED.to_owned();
+    scene.wanted.config.live = [("appendonly".to_owned(), "yes".to_owned())].into();
     assert_eq!(scene.deleted(), [""; 0], "it has no log yet");
     for (log, told) in [
         (WriteLog::BeingWritten, "is writing its initial AOF"),
@@ -467,7 +480,7 @@ fn a_directive_that_is_taken_away_is_remembered_until_every_server_is_rid_of_it(
         live: "maxmemory save".to_owned(),
         ..scene.files()
     });
-    scene.wanted.file.live = "save".to_owned();
+    scene.wanted.config.file.live = "save".to_owned();
     let answer = std::mem::replace(&mut scene.pod(2).answer, Answer::NotAsked);
     let live = |scene: &mut Scene, differs| {
         let settings = Settings {

@@ -48,7 +48,7 @@ fn group(present: Option<Bundle>, offered: Offer, goal: Encryption) -> Scene {
     let data = scene.seen.data.iter().map(|pod| pod.facts.uid.clone());
     let dukes = scene.seen.dukes.iter().map(|pod| pod.facts.uid.clone());
     let speaking = data.chain(dukes).collect();
-    scene.wanted.encryption = Some(Wish {
+    scene.wanted.config.encryption = Some(Wish {
         offer: Ok(offered),
         warning: None,
         client_auth: ClientAuth::None,
@@ -63,7 +63,7 @@ fn group(present: Option<Bundle>, offered: Offer, goal: Encryption) -> Scene {
 }
 
 fn wish(scene: &mut Scene) -> &mut Wish {
-    scene.wanted.encryption.as_mut().unwrap()
+    scene.wanted.config.encryption.as_mut().unwrap()
 }
 
 /// The Secret that the plan wants.
@@ -397,7 +397,7 @@ fn a_renewed_certificate_is_read_without_a_restart_and_tried_again_until_it_is_t
         );
     }
     let now = scene.seen.at;
-    scene.memory.told_of_tls = (0..3).map(|ordinal| (node(ordinal), now)).collect();
+    scene.memory.outcomes.told_of_tls = (0..3).map(|ordinal| (node(ordinal), now)).collect();
     assert_eq!(told(&mut scene), [""; 0], "the kubelet takes its time");
     scene.wait(std::time::Duration::from_secs(5));
     assert_eq!(told(&mut scene).len(), 3);

@@ -31,7 +31,7 @@ fn add_service(scene: &mut Scene, name: &str, pod: &str, address: Option<&str>) 
     });
     let object = Object::from(Service::decode_value(&service).unwrap());
     scene.seen.live.insert(object.id(), object);
-    scene.wanted.external.push(name.to_owned());
+    scene.wanted.discovery.external.push(name.to_owned());
 }
 
 fn sent(plan: &Plan) -> Vec<String> {
@@ -86,7 +86,7 @@ fn dukes_get_all_addresses_during_the_delay_because_they_may_promote_any_pod() {
     add_service(&mut scene, "b", "pipeline-tea-1", Some("192.0.2.2"));
     scene.report(0).external = Some(BTreeMap::new());
     let delay = jiff::SignedDuration::from_mins(1);
-    scene.wanted.external_delay = Some(delay);
+    scene.wanted.discovery.external_delay = Some(delay);
     assert_eq!(sent(&scene.plan()).len(), 2);
     assert_eq!(scene.said(ConditionType::Exposed).0, "AddressPending");
 

@@ -50,7 +50,7 @@ fn labels_that_are_ahead_of_the_status_are_not_put_back_in_haste() {
 #[test]
 fn an_order_is_told_with_its_reason_as_long_as_it_can_be_the_cause() {
     let mut scene = changed();
-    scene.memory.accepted_move = Some(AcceptedMove {
+    scene.memory.outcomes.accepted_move = Some(AcceptedMove {
         from: node(0),
         why: "its pod is of an old revision".to_owned(),
         at: scene.seen.at,
@@ -61,7 +61,7 @@ fn an_order_is_told_with_its_reason_as_long_as_it_can_be_the_cause() {
     scene.wait(Duration::from_mins(1));
     assert_eq!(told(&mut scene).0, FailoverKind::Unknown);
     // Of another master.
-    scene.memory.accepted_move = Some(AcceptedMove {
+    scene.memory.outcomes.accepted_move = Some(AcceptedMove {
         from: node(2),
         why: String::new(),
         at: scene.seen.at,
@@ -103,11 +103,11 @@ fn of_a_pod_that_is_gone_is_told_what_was_seen_and_nothing_else() {
     let mut scene = changed();
     scene.seen.data.remove(0);
     assert_eq!(told(&mut scene).0, FailoverKind::Unknown);
-    scene.memory.living_master = Some(node(0));
+    scene.memory.status.living_master = Some(node(0));
     assert_eq!(told(&mut scene).0, FailoverKind::Outage);
     let uid = scene.seen.status.data_nodes[0].uid.clone();
     scene.seen.ended.insert(uid);
-    scene.memory.living_master = Some(node(0));
+    scene.memory.status.living_master = Some(node(0));
     let stopped = "pipeline-tea-0 was stopped".to_owned();
     assert_eq!(told(&mut scene), (FailoverKind::Order, stopped));
 }

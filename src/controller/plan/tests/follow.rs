@@ -40,7 +40,7 @@ const OTHER: &str = "bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb";
 const NOTHING: [&str; 0] = [];
 
 fn origin(scene: &Scene) -> &Origin {
-    scene.wanted.follow.origin.as_deref().unwrap()
+    scene.wanted.master.follow.origin.as_deref().unwrap()
 }
 
 fn set_origin(scene: &mut Scene, origin: Origin) {
@@ -54,8 +54,8 @@ fn set_origin(scene: &mut Scene, origin: Origin) {
     for object in [Object::from(service), deployment.into()] {
         scene.seen.live.insert(object.id(), object);
     }
-    scene.wanted.follow.has_standby = origin.task() == Task::Link;
-    scene.wanted.follow.origin = Some(Box::new(origin));
+    scene.wanted.master.follow.has_standby = origin.task() == Task::Link;
+    scene.wanted.master.follow.origin = Some(Box::new(origin));
     scene.seen.status.observed_generation = scene.seen.spec_generation;
 }
 
@@ -184,7 +184,7 @@ fn lose_source(scene: &mut Scene) {
 #[test]
 fn a_restore_gets_a_master_only_when_every_server_is_complete() {
     let mut scene = new_restore();
-    scene.wanted.durability = Durability::Acked;
+    scene.wanted.master.durability = Durability::Acked;
     assert_eq!(pass(&mut scene), NOTHING);
     assert_eq!(pass(&mut scene)[0], "Replicate 10.0.0.1 10.0.0.100:6379");
     all_report(&mut scene, &copy(100));
@@ -212,7 +212,7 @@ fn a_restore_gets_a_master_only_when_every_server_is_complete() {
     scene.data(2, master(114));
     scene.dukes_know(2, 1, 1);
     assert_eq!(next_stage(&mut scene), Stage::Promoted);
-    scene.wanted.follow.origin = None;
+    scene.wanted.master.follow.origin = None;
     let status = scene.plan().status;
     assert_eq!(status.restore.unwrap().stage, Stage::Promoted);
     assert_eq!(
@@ -302,9 +302,9 @@ fn data_on_a_volume_is_overwritten_only_with_consent() {
     assert_eq!(pass(&mut scene), NOTHING);
     assert_eq!(reason(&mut scene), degraded("ExistingData"));
 
-    let request = scene.wanted.follow.origin.take();
+    let request = scene.wanted.master.follow.origin.take();
     assert_eq!(only("Promote", scene.steps()), ["Promote 10.0.0.2"]);
-    scene.wanted.follow.origin = request;
+    scene.wanted.master.follow.origin = request;
     scene.seen.order = Some("replace".to_owned());
     assert!(scene.plan().answers[0].granted);
     assert_eq!(next_stage(&mut scene), Stage::Following);
@@ -426,7 +426,7 @@ fn promotion_needs_dukes_a_current_fence_and_the_last_write() {
 #[test]
 fn a_recorded_promotion_survives_interruptions_and_a_reverted_spec() {
     let mut scene = standby();
-    scene.wanted.durability = Durability::Acked;
+    scene.wanted.master.durability = Durability::Acked;
     request_promotion(&mut scene, Promote::WhenFenced);
     mover_reports(&mut scene, &fenced(HISTORY, 100));
     assert_eq!(next_stage(&mut scene), Stage::Promoting);
@@ -470,9 +470,16 @@ fn a_forced_promotion_takes_the_fullest_server_and_reports_the_last_contact() {
 #[test]
 fn a_serving_group_becomes_a_standby_with_consent_and_after_its_dukes_stop() {
     let dukes = |it: &Scene| {
-        Selection::of(&it.wanted, &it.seen, &mut Memory::default())
-            .wanted
-            .dukes
+        let mut state = Memory::default();
+        Selection::of(
+            &it.wanted,
+            &it.seen,
+            &mut state.config,
+            &mut state.pods,
+            &state.observations,
+        )
+        .wanted
+        .dukes
     };
     let mut scene = Scene::settled(3, 3);
     set_standby(&mut scene, Promote::Never);
@@ -483,9 +490,9 @@ fn a_serving_group_becomes_a_standby_with_consent_and_after_its_dukes_stop() {
     assert!(scene.seen.status.master.is_some());
 
     mover_reports(&mut scene, &link(HISTORY));
-    scene.wanted.lifecycle.paused = true;
+    scene.wanted.pods.lifecycle.paused = true;
     assert_eq!(next_stage(&mut scene), Stage::Pending);
-    scene.wanted.lifecycle.paused = false;
+    scene.wanted.pods.lifecycle.paused = false;
     assert_eq!(
         (next_stage(&mut scene), dukes(&scene)),
         (Stage::Demoting, 0)
@@ -503,13 +510,13 @@ fn a_serving_group_becomes_a_standby_with_consent_and_after_its_dukes_stop() {
 #[test]
 fn a_read_only_group_is_ready_once_its_master_is_fenced() {
     let mut scene = Scene::settled(1, 3);
-    scene.wanted.follow.read_only = true;
-    scene.wanted.live = [("min-replicas-to-write".to_owned(), "999".to_owned())].into();
+    scene.wanted.master.follow.read_only = true;
+    scene.wanted.config.live = [("min-replicas-to-write".to_owned(), "999".to_owned())].into();
     assert_eq!(
         scene.steps(),
         ["SetNode 10.0.0.1 min-replicas-to-write 999"]
     );
-    let config = scene.wanted.live.clone();
+    let config = scene.wanted.config.live.clone();
     scene.data(
         0,
         NodeReport {
@@ -558,7 +565,7 @@ fn replace_is_never_taken_for_the_name_of_a_pod() {
         (false, "no restore or standby"),
     ] {
         let mut scene = Scene::settled(3, 3);
-        scene.wanted.follow.has_standby = has_standby;
+        scene.wanted.master.follow.has_standby = has_standby;
         scene.seen.order = Some("replace".to_owned());
         let answer = scene.plan().answers.remove(0);
         assert!(

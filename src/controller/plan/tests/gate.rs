@@ -128,7 +128,7 @@ fn nobody_is_evicted_while_pods_that_are_ready_lack_data() {
 fn the_only_copy_is_not_evicted_and_a_volume_is_no_copy() {
     let mut scene = Scene::settled(1, 3);
     assert!(is_closed(&scene));
-    scene.wanted.persists = true;
+    scene.wanted.pods.persists = true;
     assert!(!is_closed(&scene));
 }
 
@@ -158,7 +158,7 @@ fn the_budget_is_asked_wherever_somebody_who_drains_nodes_could_take_another_pod
 fn the_only_pod_has_the_time_that_its_server_needs_to_save() {
     let alone = |last_save: LastSave, keys: u64| {
         let mut scene = stale(1);
-        scene.wanted.persists = true;
+        scene.wanted.pods.persists = true;
         let mut report = master(100);
         (report.last_save, report.keys) = (last_save, keys);
         scene.data(0, report);
@@ -201,7 +201,7 @@ fn the_only_pod_is_replaced_if_its_data_stays_or_there_is_none() {
     let report = scene.plan().status.waiting_for.join(" ");
     assert!(report.contains("spec.pipeline.replicas to 2"), "{report}");
 
-    scene.wanted.persists = true;
+    scene.wanted.pods.persists = true;
     assert_eq!(scene.deleted(), ["pipeline-tea-0"]);
 
     let mut scene = stale(1);
@@ -218,7 +218,7 @@ fn the_only_pod_is_replaced_if_its_data_stays_or_there_is_none() {
 fn the_only_pod_stays_while_its_server_does_not_save_whatever_the_spec_says() {
     for (name, value) in [("save", ""), ("shutdown-on-sigterm", "nosave")] {
         let (mut scene, mut report) = (stale(1), master(100));
-        scene.wanted.persists = true;
+        scene.wanted.pods.persists = true;
         report.config.insert(name.to_owned(), value.to_owned());
         scene.data(0, report);
         assert!(refusal(&scene, 0).contains("has not applied the persistence settings"));
@@ -230,7 +230,7 @@ fn the_only_pod_stays_while_its_server_does_not_save_whatever_the_spec_says() {
 fn the_last_one_is_not_replaced_before_the_others_have_been_scaled_away() {
     let mut scene = stale(3);
     scene.wanted.data = 1;
-    scene.wanted.persists = true;
+    scene.wanted.pods.persists = true;
     assert_eq!(scene.deleted(), [""; 0]);
 }
 
@@ -302,7 +302,7 @@ fn pods_that_held_data_and_lost_their_processes_are_kept_without_a_master() {
 #[test]
 fn of_pods_that_rest_on_their_volumes_one_shows_first_that_it_can_start() {
     let mut scene = stale(3);
-    scene.wanted.persists = true;
+    scene.wanted.pods.persists = true;
     for ordinal in 0..3 {
         scene.crash(ordinal);
         scene.pod(ordinal).facts.claim = Some("data".to_owned());
@@ -440,7 +440,7 @@ fn pods_that_never_had_the_data_do_not_wait_for_each_other() {
 #[test]
 fn a_volume_that_was_deleted_keeps_nothing() {
     let mut scene = stale(1);
-    scene.wanted.persists = true;
+    scene.wanted.pods.persists = true;
     let mut claim = ClaimFacts {
         name: "data-pipeline-tea-0".to_owned(),
         uid: "volume".to_owned(),

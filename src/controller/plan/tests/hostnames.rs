@@ -60,7 +60,7 @@ fn dukes_have(scene: &mut Scene, value: &str) {
 
 /// The spec asks for hostnames, and the Services have this age in seconds.
 fn asking(mut scene: Scene, age: i64) -> Scene {
-    scene.wanted.hostnames = Some(Request {
+    scene.wanted.discovery.hostnames = Some(Request {
         domain: "n.svc".to_owned(),
         has_own_certificate: true,
         has_pod_services: true,
@@ -150,7 +150,7 @@ fn certify(scene: &mut Scene, pods: u16) {
     for index in 0..3 {
         scene.report(index).certificate.clone_from(&path);
     }
-    scene.wanted.encryption = Some(wish);
+    scene.wanted.config.encryption = Some(wish);
 }
 
 #[test]
@@ -225,11 +225,11 @@ fn names_follow_pods_also_with_an_invalid_spec_and_survive_other_trouble() {
 
     // A pod has taken the address of the deleted one.
     scene.pod(2).facts.ip = Some([10, 0, 0, 1].into());
-    let request = scene.wanted.hostnames.take();
+    let request = scene.wanted.discovery.hostnames.take();
     let halted = values(&lines(&scene.refuse()));
     assert!(halted[0].contains("10.0.0.1:6379=pod-tea-2.n.svc"));
 
-    scene.wanted.hostnames = request;
+    scene.wanted.discovery.hostnames = request;
     scene.seen.status.discovery = None;
     assert_eq!(sent(&mut scene), [""; 0], "a lost status withdraws nothing");
 }
@@ -237,7 +237,7 @@ fn names_follow_pods_also_with_an_invalid_spec_and_survive_other_trouble() {
 #[test]
 fn a_withdrawn_name_resolves_until_its_pod_is_replaced() {
     let mut scene = announcing();
-    scene.wanted.hostnames = None;
+    scene.wanted.discovery.hostnames = None;
     assert_eq!(sent(&mut scene), ["none"; 3]);
     assert_eq!(scene.seen.status.discovery, None);
     let uid = "uid-of-pipeline-tea-1";
@@ -270,7 +270,7 @@ fn shards_never_prefer_a_hostname_that_a_server_lacks() {
     servers_have(&mut scene, ENDPOINT_TYPE, |_| "hostname".to_owned());
     scene.seen.peers.shards[0].announce = Some(Announce::Hostname);
 
-    scene.wanted.hostnames = None;
+    scene.wanted.discovery.hostnames = None;
     let record = |scene: &Scene| Some(scene.seen.status.discovery.as_ref()?.announce);
     assert_eq!(set(&mut scene), [format!("{ENDPOINT_TYPE} ip")]);
     assert_eq!(record(&scene), Some(Announce::Hostname));
@@ -292,7 +292,7 @@ fn an_added_shard_gets_no_pod_before_its_names_if_the_others_announce_theirs() {
     assert!(!decide(&mut scene).withholds_pods());
     scene.seen.peers.shards[0].announce = Some(Announce::Hostname);
     assert!(decide(&mut scene).withholds_pods());
-    scene.wanted.encryption = None;
+    scene.wanted.config.encryption = None;
     let decided = decide(&mut scene);
     assert!(!decided.withholds_pods());
     assert_eq!(decided.announced.unwrap().announce, Announce::Hostname);

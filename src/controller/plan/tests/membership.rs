@@ -350,7 +350,7 @@ fn no_more_dukes_are_listed_while_one_is_silent() {
 #[test]
 fn dukes_that_no_node_has_room_for_change_neither_the_quorum_nor_a_replacement() {
     let mut scene = Scene::settled(3, 3);
-    (scene.wanted.dukes, scene.wanted.quorum) = (5, Some(4));
+    (scene.wanted.dukes, scene.wanted.master.quorum) = (5, Some(4));
     assert_eq!(told(&mut scene, "TellRoster"), [""; 0]);
     scene.seen.dukes.remove(2);
     scene.seen.dukes.push(duke_pod(3));

@@ -41,7 +41,7 @@ impl Deleted {
         let (scene, time) = (&mut self.scene, Duration::from_secs(seconds));
         scene.wait(time);
         scene.seen.time += time;
-        scene.memory.note_old_pods(&scene.seen);
+        scene.memory.objects.note_old_pods(&scene.seen);
         let plan = plan(
             &scene.wanted,
             &mut scene.seen,
@@ -97,7 +97,7 @@ fn orphaned_pods_get_their_stateful_set_even_if_one_is_terminating() {
 #[test]
 fn a_paused_group_does_not_wait() {
     let mut group = Deleted::with_terminating_pod(30);
-    group.scene.wanted.lifecycle.paused = true;
+    group.scene.wanted.pods.lifecycle.paused = true;
     assert!(group.creates_after(0));
 }
 

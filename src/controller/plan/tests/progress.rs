@@ -55,7 +55,7 @@ fn a_start_an_update_and_a_fault_are_reconciling() {
 #[test]
 fn a_refused_directive_stalls_unless_the_servers_are_being_replaced() {
     let mut scene = Scene::settled(3, 3);
-    scene.wanted.live = [("maxmemory".to_owned(), "banana".to_owned())].into();
+    scene.wanted.config.live = [("maxmemory".to_owned(), "banana".to_owned())].into();
     let setting = Setting {
         run_id: "run".to_owned(),
         directive: "maxmemory".to_owned(),
@@ -64,7 +64,7 @@ fn a_refused_directive_stalls_unless_the_servers_are_being_replaced() {
         value: "banana".to_owned(),
         refusal: Some("ERR argument must be a memory value".to_owned()),
     };
-    scene.memory.attempts.insert(setting, attempt);
+    scene.memory.outcomes.attempts.insert(setting, attempt);
     assert_plans(&mut scene, "Stalled DirectiveRefused");
     scene.live(3, "r2", 3);
     assert_plans(&mut scene, "Reconciling");

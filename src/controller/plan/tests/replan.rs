@@ -6,7 +6,7 @@ use super::scene::{Scene, Traced, blank, follower, master};
 use crate::{
     api::PipelineStatus,
     controller::{
-        memory::Memory,
+        memory::{Memory, ObjectsState},
         observe::Observation,
         plan::{Plan, Render, Settled, input::Requirements, plan_objects, replan, stages},
     },
@@ -23,18 +23,22 @@ fn outlined(wanted: &Requirements, seen: &Observation, settled: &Settled) -> Obs
 
 /// What a memory says about anything but the comparing and writing of objects, which a poll skips.
 fn apart_from_objects(memory: &Memory) -> String {
-    let Memory {
+    let ObjectsState {
         verified,
         written,
         baselines,
         drifts,
         ..
-    } = Memory::default();
-    let rest = Memory {
+    } = ObjectsState::default();
+    let objects = ObjectsState {
         verified,
         written,
         baselines,
         drifts,
+        ..memory.objects.clone()
+    };
+    let rest = Memory {
+        objects,
         ..memory.clone()
     };
     format!("{rest:?}")
@@ -147,7 +151,7 @@ fn a_poll_is_the_whole_plan_unless_that_changes_something() {
 fn a_poll_notices_a_deadline() {
     let mut scene = Scene::settled(3, 3);
     scene.seen.status = scene.plan().status;
-    scene.memory.stale_files_since = Some(scene.seen.time);
+    scene.memory.objects.stale_files_since = Some(scene.seen.time);
     let renderer = Traced(scene.seen.live.values().cloned().collect());
     let (_, settled) = super::super::plan(&scene.wanted, &scene.seen, &renderer, &mut scene.memory);
     let settled = settled.unwrap();

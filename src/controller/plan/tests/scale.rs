@@ -109,7 +109,7 @@ fn who_has_left_is_of_record_until_all_who_stay_have_what_it_had() {
 #[test]
 fn who_has_confirmed_writes_is_of_record_until_one_who_stays_and_lags_has_them_too() {
     let mut scene = Scene::settled(3, 3);
-    (scene.wanted.data, scene.wanted.durability) = (2, Durability::Acked);
+    (scene.wanted.data, scene.wanted.master.durability) = (2, Durability::Acked);
     scene.live(2, "r1", 3);
     scene.seen.data.remove(2);
     for (written, copied, of_record) in [(100, 80, 3), (150, 99, 3), (200, 100, 2)] {
@@ -126,7 +126,7 @@ fn who_has_confirmed_writes_is_of_record_until_one_who_stays_and_lags_has_them_t
 #[test]
 fn where_writes_are_confirmed_the_lists_keep_as_many_as_the_dukes_need_to_move_the_master() {
     let mut scene = Scene::settled(7, 3);
-    (scene.wanted.data, scene.wanted.durability) = (2, Durability::Acked);
+    (scene.wanted.data, scene.wanted.master.durability) = (2, Durability::Acked);
     for live in (3..=7).rev() {
         obey(&mut scene);
         let witnesses = Durability::Acked.witnesses(usize::from(live));
@@ -147,7 +147,7 @@ fn where_writes_are_confirmed_the_lists_keep_as_many_as_the_dukes_need_to_move_t
 #[test]
 fn a_master_is_moved_to_one_that_stays_while_others_that_are_to_leave_are_listed() {
     let mut scene = Scene::settled(5, 3);
-    (scene.wanted.data, scene.wanted.durability) = (2, Durability::Acked);
+    (scene.wanted.data, scene.wanted.master.durability) = (2, Durability::Acked);
     for ordinal in 0..4 {
         scene.data(ordinal, follower(4, 100));
     }
@@ -276,7 +276,7 @@ fn a_group_is_bounded_by_default_until_its_third_pod_has_left() {
             .count()
     };
     assert_eq!(told(&mut scene), 3, "who asks for it gets it at once");
-    scene.wanted.has_default_durability = true;
+    scene.wanted.master.has_default_durability = true;
     assert_eq!(told(&mut scene), 0);
     let kept = files(&scene);
     assert!(kept.is_bounded && kept.pods == 3, "agents know it, too");
@@ -290,7 +290,7 @@ fn down_and_scaled_in() -> Scene {
     let mut scene = Scene::settled(3, 3);
     scene.dukes_know(2, 1, 6);
     scene.live(3, "r2", 3);
-    (scene.wanted.data, scene.wanted.persists) = (2, true);
+    (scene.wanted.data, scene.wanted.pods.persists) = (2, true);
     for ordinal in 0..3 {
         scene.crash(ordinal);
         scene.pod(ordinal).facts.claim = Some("data".to_owned());
@@ -396,8 +396,10 @@ fn freeing_a_node_costs_no_copy_that_the_group_needs() {
         |scene| scene.pod(1).facts.trouble = Some("unbound PersistentVolumeClaims".to_owned()),
         |scene| scene.pod(1).facts.trouble = Some("volume node affinity conflict".to_owned()),
         |scene| scene.pod(1).facts.trouble = Some("node affinity/selector".to_owned()),
-        |scene| scene.wanted.live = [("min-replicas-to-write".to_owned(), "2".to_owned())].into(),
-        |scene| scene.wanted.durability = Durability::Synchronous,
+        |scene| {
+            scene.wanted.config.live = [("min-replicas-to-write".to_owned(), "2".to_owned())].into()
+        },
+        |scene| scene.wanted.master.durability = Durability::Synchronous,
     ];
     for (index, fault) in faults.into_iter().enumerate() {
         let mut scene = displaced(3);
@@ -414,7 +416,7 @@ fn freeing_a_node_costs_no_copy_that_the_group_needs() {
 #[test]
 fn a_scale_down_that_cannot_free_a_node_names_the_remedy() {
     let mut scene = displaced(3);
-    scene.wanted.durability = Durability::Acked;
+    scene.wanted.master.durability = Durability::Acked;
     let report = scene.plan().status.waiting_for.join("; ");
     assert!(report.contains("make room for pipeline-tea-1"), "{report}");
 }

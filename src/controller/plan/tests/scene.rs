@@ -15,16 +15,13 @@ use k8s_openapi::api::{
 };
 
 use crate::{
-    api::{self, ConditionType, Durability, PipelineStatus, label, names::Names},
+    api::{self, ConditionType, PipelineStatus, label, names::Names},
     controller::{
-        client_access::{binding::Bindings, overwritten::PasswordHistory},
         memory::Memory,
         observe::{Answer, DataPod, DukePod, MainContainer, Observation, Phase, peer::Peers},
         plan::{
             Halt, Kept, Plan, Render, RenderInput, RenderSlices, halt,
-            input::{
-                Requirements, config::ConfigFile, credentials::PasswordStatus, mode::Activity,
-            },
+            input::Requirements,
             master::roles::Endpoints,
             step::{Action, ApiRequest},
             tests::replan::plan,
@@ -152,39 +149,7 @@ impl Scene {
 
     /// Pods that have just started; nobody was told anything.
     pub(super) fn fresh(data: u16, dukes: u32) -> Self {
-        let wanted = Requirements {
-            names: Names::new("tea"),
-            maintenance: crate::controller::plan::input::maintenance::Request::default(),
-            warnings: Vec::new(),
-            defaults: None,
-            data,
-            dukes,
-            quorum: None,
-            live: BTreeMap::new(),
-            file: ConfigFile::default(),
-            duke_settings: BTreeMap::new(),
-            durability: Durability::Async,
-            has_default_durability: false,
-            persists: false,
-            lifecycle: api::Lifecycle::default(),
-            sizing: None,
-            backup: None,
-            passwords: PasswordStatus::default(),
-            clients: None,
-            users: BTreeMap::new(),
-            history: PasswordHistory::default(),
-            binding: true,
-            bindings: Bindings::default(),
-            follow: api::follow::Request::default(),
-            shard: None,
-            chart_values: String::new(),
-            activity: Activity::default(),
-            external: Vec::new(),
-            external_delay: None,
-            hostnames: None,
-            one_pod: None,
-            encryption: None,
-        };
+        let wanted = Requirements::new(Names::new("tea"), data, dukes);
         let seen = Observation {
             at: Instant::now(),
             time: Timestamp::from_second(1_000).unwrap(),

@@ -303,7 +303,7 @@ fn an_interrupted_seeding_goes_on_with_the_same_generation() {
     assert_eq!(steps[1..], FRESH[2..]);
     // Some may have been seeded with other Dukes by now: two lists of one generation could elect apart.
     let begun = scene.memory.clone();
-    scene.memory.seeding = None;
+    scene.memory.master.seeding = None;
     let anew = "RecordSeed pipeline-tea-0 generation 2 epoch 2";
     assert_eq!(scene.steps()[1], anew);
     scene.memory = begun.clone();

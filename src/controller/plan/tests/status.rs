@@ -63,7 +63,7 @@ fn a_master_that_serves_is_named_while_no_duke_can_be_asked() {
 #[test]
 fn a_master_that_waits_for_replicas_is_said_to_take_no_writes() {
     let mut scene = Scene::settled(3, 3);
-    scene.wanted.live = [("min-replicas-to-write".to_owned(), "1".to_owned())].into();
+    scene.wanted.config.live = [("min-replicas-to-write".to_owned(), "1".to_owned())].into();
     scene.mute_data(2);
     let (reason, _) = condition(&mut scene, ConditionType::MasterAvailable);
     assert_eq!(reason, "AsWanted", "one follows");
@@ -199,7 +199,11 @@ fn a_full_disk_is_named_as_long_as_all_else_is_well() {
     assert_eq!(word, Phase::Degraded, "{reason}");
     assert!(reason.contains("pipeline-tea-2 cannot write"), "{reason}");
     // It takes no snapshots any more.
-    scene.wanted.live.insert("save".to_owned(), String::new());
+    scene
+        .wanted
+        .config
+        .live
+        .insert("save".to_owned(), String::new());
     assert_ne!(phase(&mut scene).0, Phase::Degraded);
 }
 
@@ -246,7 +250,7 @@ fn a_roll_is_an_update_and_a_refused_directive_is_not() {
     assert_eq!(phase(&mut scene).0, Phase::Updating);
 
     let mut scene = Scene::settled(3, 3);
-    scene.wanted.live = [("maxmemory".to_owned(), "banana".to_owned())].into();
+    scene.wanted.config.live = [("maxmemory".to_owned(), "banana".to_owned())].into();
     let setting = Setting {
         run_id: "run".to_owned(),
         directive: "maxmemory".to_owned(),
@@ -255,7 +259,7 @@ fn a_roll_is_an_update_and_a_refused_directive_is_not() {
         value: "banana".to_owned(),
         refusal: Some("ERR argument must be a memory value".to_owned()),
     };
-    scene.memory.attempts.insert(setting, tried);
+    scene.memory.outcomes.attempts.insert(setting, tried);
     let (word, reason) = phase(&mut scene);
     assert_eq!(word, Phase::Degraded);
     assert!(reason.contains("must be a memory value"), "{reason}");
@@ -343,7 +347,7 @@ type Change = fn(&mut Scene);
 #[test]
 fn a_group_is_looked_at_soon_while_anything_may_change_by_itself() {
     let lacks_password: Change = |scene| {
-        scene.wanted.clients = Some(Decision {
+        scene.wanted.credentials.clients = Some(Decision {
             missing: Some((Reason::PasswordUnusable, "Secret/app is missing".to_owned())),
             ..ClientAccess::Open.into()
         });
@@ -474,7 +478,7 @@ fn a_node_is_blamed_for_a_pod_that_stays_only_if_that_has_not_ended() {
 fn a_warning_about_the_spec_raises_one_event_and_keeps_the_group_ready() {
     let mut scene = Scene::settled(3, 3);
     scene.seen.status = scene.plan().status;
-    scene.wanted.warnings = vec!["no password".to_owned()];
+    scene.wanted.status.warnings = vec!["no password".to_owned()];
     for expected in [vec!["SpecWarning"], vec![]] {
         let status = scene.plan().status;
         let events = crate::controller::report::event::of_change(&scene.seen.status, &status);

@@ -40,7 +40,7 @@ fn the_master_is_moved_to_the_pod_that_was_named() {
     assert_eq!(answer(&mut scene), None);
     assert_eq!(scene.steps(), ["FailOver by 10.0.1.1 to 10.0.0.3"]);
     assert!(scene.plan().requeue < Duration::from_secs(1));
-    scene.memory.failover_asked = Some(scene.seen.at);
+    scene.memory.outcomes.failover_asked = Some(scene.seen.at);
     assert_eq!(scene.steps(), [""; 0], "it is under way");
     scene.wait(FAILOVER_PAUSE);
     assert_eq!(scene.steps().len(), 1, "it is asked for again");
@@ -49,7 +49,7 @@ fn the_master_is_moved_to_the_pod_that_was_named() {
     let (granted, note) = answer(&mut scene).unwrap();
     assert!(granted && note.contains("is master"), "{note}");
     assert_eq!(scene.steps(), [""; 0]);
-    assert_eq!(scene.memory.switchover, None);
+    assert_eq!(scene.memory.master.switchover, None);
 }
 
 #[test]
@@ -58,8 +58,8 @@ fn nobody_is_replaced_while_the_master_is_moved() {
     scene.live(3, "r2", 3);
     assert_eq!(scene.steps(), ["FailOver by 10.0.1.1 to 10.0.0.2"]);
     // Nor between two attempts.
-    scene.memory.failover_asked = Some(scene.seen.at);
-    scene.memory.switchover.as_mut().unwrap().asked = true;
+    scene.memory.outcomes.failover_asked = Some(scene.seen.at);
+    scene.memory.master.switchover.as_mut().unwrap().asked = true;
     assert_eq!(scene.steps(), [""; 0]);
     scene.seen.switchover = None;
     assert_eq!(scene.deleted(), ["pipeline-tea-2"]);
@@ -80,8 +80,8 @@ fn what_is_being_followed_is_not_refused() {
     let mut scene = ordered("pipeline-tea-1");
     scene.steps();
     scene.wait(PATIENCE);
-    scene.memory.failover_asked = Some(scene.seen.at);
-    scene.memory.switchover.as_mut().unwrap().asked = true;
+    scene.memory.outcomes.failover_asked = Some(scene.seen.at);
+    scene.memory.master.switchover.as_mut().unwrap().asked = true;
     assert_eq!(answer(&mut scene), None);
     scene.wait(FAILOVER_PAUSE);
     let note = refusal(&mut scene);
@@ -124,7 +124,7 @@ fn what_the_dukes_say_against_it_is_told() {
     let mut scene = ordered("pipeline-tea-1");
     scene.steps();
     let said = "NOGOODSLAVE 10.0.0.2:6379 has the priority 0";
-    scene.memory.switchover.as_mut().unwrap().refusal = Some(said.to_owned());
+    scene.memory.master.switchover.as_mut().unwrap().refusal = Some(said.to_owned());
     scene.wait(PATIENCE);
     let note = refusal(&mut scene);
     assert!(note.ends_with(said), "{note}");

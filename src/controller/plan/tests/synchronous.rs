@@ -58,7 +58,7 @@ impl Group {
             is_agent_slow: false,
         };
         group.write_objects();
-        group.scene.wanted.durability = Durability::Synchronous;
+        group.scene.wanted.master.durability = Durability::Synchronous;
         group
     }
 
@@ -111,9 +111,9 @@ impl Group {
         // A poll sees only some slices, and must not restart the wait for the proxies.
         let (mut outlined, mut polled) = (scene.seen.clone(), scene.memory.clone());
         outlined.master_slices = Settled::slices(&scene.seen);
-        Synchronous::plan(&Situation::of(&scene.wanted, &outlined), &mut polled);
-        self.state = Synchronous::plan(&now, &mut scene.memory).state;
-        assert_eq!(polled.routes_moved, scene.memory.routes_moved);
+        Synchronous::plan(&Situation::of(&scene.wanted, &outlined), &mut polled.config);
+        self.state = Synchronous::plan(&now, &mut scene.memory.config).state;
+        assert_eq!(polled.config.routes_moved, scene.memory.config.routes_moved);
         let plan = scene.plan();
         scene.seen.status = plan.status;
         for step in plan.steps {
@@ -206,7 +206,7 @@ fn gates_open_before_clients_move_and_stop_holding_before_they_move_back() {
             "Some(Exclusive) routed=true 6381,6382 InForce",
         ]
     );
-    group.scene.wanted.durability = Durability::Bounded;
+    group.scene.wanted.master.durability = Durability::Bounded;
     assert_eq!(
         group.stages(),
         [
@@ -234,11 +234,11 @@ fn a_change_that_is_reversed_at_any_stage_ends_where_it_began() {
             ),
         ] {
             let mut group = Group::running(3);
-            group.scene.wanted.durability = from;
+            group.scene.wanted.master.durability = from;
             group.stages();
-            group.scene.wanted.durability = to;
+            group.scene.wanted.master.durability = to;
             (0..passes).for_each(|_| group.pass());
-            group.scene.wanted.durability = from;
+            group.scene.wanted.master.durability = from;
             group.scene.memory = crate::controller::memory::Memory::default();
             assert_eq!(group.stages().last().unwrap(), end, "after {passes}");
         }
@@ -290,7 +290,7 @@ fn a_deleted_service_or_config_map_comes_back_with_the_gate() {
         let scene = &mut group.scene;
         let state = Synchronous::plan(
             &Situation::of(&scene.wanted, &scene.seen),
-            &mut scene.memory,
+            &mut scene.memory.config,
         )
         .state;
         assert_eq!(state, group.state);

@@ -35,7 +35,7 @@ fn server(scene: &mut Scene, ordinal: u16) -> &mut NodeReport {
 }
 
 fn request(scene: &mut Scene) -> &mut Request {
-    scene.wanted.sizing.get_or_insert_default()
+    scene.wanted.config.sizing.get_or_insert_default()
 }
 
 /// A group with a limit of 1 GiB that an earlier release created.
@@ -112,6 +112,7 @@ fn incident(scene: &mut Scene, ordinal: u16, kind: &str) {
     let (pod, page) = (scene.pod(ordinal).clone(), serde_json::from_value(page));
     scene
         .memory
+        .observations
         .incidents
         .record(&pod, Some(page.unwrap()), scene.seen.at);
 }
@@ -126,7 +127,8 @@ fn change_template(scene: &mut Scene) {
 fn sizing(scene: &mut Scene) -> Sizing {
     Sizing::of(
         &Situation::of(&scene.wanted, &scene.seen),
-        &mut scene.memory,
+        &mut scene.memory.config,
+        &scene.memory.observations,
     )
 }
 
@@ -137,7 +139,7 @@ fn a_new_group_starts_with_half_of_its_usable_memory() {
         scene.seen.data.clear();
         request(&mut scene).limit = Some(1024 * MIB);
         request(&mut scene).files = files;
-        let text = sizing(&mut scene).applied_to(scene.wanted).file.text;
+        let text = sizing(&mut scene).applied_to(scene.wanted).config.file.text;
         assert!(
             text.ends_with(&format!("maxmemory {}\n", expected * MIB)),
             "{text}"
@@ -180,9 +182,9 @@ fn directives_of_the_spec_take_precedence() {
 fn a_limit_for_another_client_class_leaves_the_replica_buffer_to_the_operator() {
     let mut scene = managed();
     let all = "normal 0 0 0 pubsub 1 1 1 replica 268435456 67108864 60";
-    scene.wanted.live.insert(BUFFERS.into(), all.into());
+    scene.wanted.config.live.insert(BUFFERS.into(), all.into());
     let wanted = sizing(&mut scene).applied_to(scene.wanted);
-    assert_eq!(wanted.live[BUFFERS], "normal 0 0 0 pubsub 1 1 1");
+    assert_eq!(wanted.config.live[BUFFERS], "normal 0 0 0 pubsub 1 1 1");
 }
 
 #[test]

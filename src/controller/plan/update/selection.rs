@@ -1,7 +1,7 @@
 //! The first stage of a plan: decides the mode, and the requirements that apply in it. Pure.
 
 use crate::controller::{
-    memory::Memory,
+    memory::{ConfigState, Observations, PodsState},
     observe::Observation,
     plan::{
         config::{credentials::refused, sizing::Sizing},
@@ -27,27 +27,37 @@ pub(crate) struct Selection {
 }
 
 impl Selection {
-    pub(crate) fn of(spec: &Requirements, seen: &Observation, memory: &mut Memory) -> Self {
+    pub(crate) fn of(
+        spec: &Requirements,
+        seen: &Observation,
+        config_state: &mut ConfigState,
+        pods_state: &mut PodsState,
+        observations: &Observations,
+    ) -> Self {
         let mut wanted = spec.clone();
-        wanted.warnings.extend_from_slice(&spec.bindings.warnings);
         wanted
+            .status
             .warnings
-            .extend(refused::warning(&Situation::of(spec, seen), memory));
-        if spec.lifecycle.volume_size.is_some() {
-            wanted.persists &= seen.data.iter().all(|pod| pod.facts.claim.is_some());
+            .extend_from_slice(&spec.credentials.bindings.warnings);
+        wanted
+            .status
+            .warnings
+            .extend(refused::warning(&Situation::of(spec, seen), config_state));
+        if spec.pods.lifecycle.volume_size.is_some() {
+            wanted.pods.persists &= seen.data.iter().all(|pod| pod.facts.claim.is_some());
         }
         let size = Size::of(&Situation::of(spec, seen), follow::restore_target);
-        if let Some((sizing, size)) = wanted.sizing.as_mut().zip(size) {
+        if let Some((sizing, size)) = wanted.config.sizing.as_mut().zip(size) {
             (sizing.limit, sizing.reserved) = (Some(size.limit), size.request());
         }
-        one_pod::select(&mut wanted, seen, memory);
+        one_pod::select(&mut wanted, seen, pods_state);
         let pods = (wanted.data, wanted.dukes);
-        if spec.lifecycle.paused {
+        if spec.pods.lifecycle.paused {
             keep_size(&mut wanted, &Situation::of(spec, seen));
         }
         let holds_scaling = (wanted.data, wanted.dukes) != pods;
         let scale_up_obstacle = fit_to_retained_volumes(&mut wanted, seen);
-        let sizing = Sizing::of(&Situation::of(&wanted, seen), memory);
+        let sizing = Sizing::of(&Situation::of(&wanted, seen), config_state, observations);
         let mut wanted = sizing.applied_to(wanted);
 
         let now = Situation::of(&wanted, seen);
@@ -95,7 +105,7 @@ fn keep_size(wanted: &mut Requirements, now: &Situation<'_>) {
     let dukes = now.deployment();
     let dukes = dukes.and_then(|live| u32::try_from(live.spec.replicas?).ok());
     wanted.dukes = dukes.filter(|count| *count > 0).unwrap_or(wanted.dukes);
-    if let Some(sizing) = &mut wanted.sizing {
+    if let Some(sizing) = &mut wanted.config.sizing {
         let pods = now.seen.data.iter();
         sizing.limit = pods.filter_map(|pod| pod.facts.memory_limit).min();
     }
@@ -109,10 +119,9 @@ pub(crate) fn halted(spec: &Requirements, seen: &Observation) -> Requirements {
     } else {
         Activity::Halted
     };
-    Requirements {
-        activity,
-        quorum: reports.map(|report| report.quorum).max(),
-        encryption: spec.encryption.as_ref().and_then(Wish::kept),
-        ..spec.clone()
-    }
+    let mut wanted = spec.clone();
+    wanted.activity = activity;
+    wanted.master.quorum = reports.map(|report| report.quorum).max();
+    wanted.config.encryption = spec.config.encryption.as_ref().and_then(Wish::kept);
+    wanted
 }

@@ -11,7 +11,7 @@ use crate::{
     api::{Reason, access::HeldUser},
     controller::{
         client_access::user::UserDecision,
-        memory::{Memory, Setting},
+        memory::{Outcomes, Setting},
         observe::DataPod,
         plan::{
             input::view::Situation,
@@ -50,10 +50,10 @@ impl Server<'_> {
         &self,
         name: &str,
         decision: &UserDecision,
-        memory: &Memory,
+        outcomes: &Outcomes,
     ) -> Option<ApplicationUser> {
         let user = decision.user.as_ref()?;
-        if self.refusal(name, user, memory).is_none() {
+        if self.refusal(name, user, outcomes).is_none() {
             return Some(user.clone());
         }
         let former = decision.in_file.as_ref()?;
@@ -66,10 +66,10 @@ impl Server<'_> {
         &self,
         name: &str,
         user: &ApplicationUser,
-        memory: &'m Memory,
+        outcomes: &'m Outcomes,
     ) -> Option<&'m str> {
         let setting = Setting::of_user(&self.report.run_id, name);
-        let tried = memory.attempts.get(&setting)?;
+        let tried = outcomes.attempts.get(&setting)?;
         let same = tried.value == user.revision();
         tried.refusal.as_deref().filter(|_| same)
     }
@@ -77,9 +77,9 @@ impl Server<'_> {
 
 /// Compares what servers say with what is wanted.
 #[must_use]
-pub fn settle(now: &Situation<'_>, memory: &Memory) -> Users {
+pub fn settle(now: &Situation<'_>, outcomes: &Outcomes) -> Users {
     let servers: Vec<Server<'_>> = servers(now).collect();
-    let wanted = &now.wanted.users;
+    let wanted = &now.wanted.credentials.users;
     let in_file = wanted.iter();
     let in_file = in_file
         .filter_map(|(name, decision)| Some((name.clone(), for_file(name, decision, &servers)?)));
@@ -87,10 +87,10 @@ pub fn settle(now: &Situation<'_>, memory: &Memory) -> Users {
         in_file: in_file.collect(),
         steps: servers
             .iter()
-            .flat_map(|server| steps(server, wanted, memory))
+            .flat_map(|server| steps(server, wanted, outcomes))
             .collect(),
         shortcoming: missing(wanted)
-            .or_else(|| refused(wanted, &servers, memory))
+            .or_else(|| refused(wanted, &servers, outcomes))
             .or_else(|| differing(wanted, &servers)),
     }
 }
@@ -133,7 +133,7 @@ fn with_passwords_of(wanted: &ApplicationUser, former: &ApplicationUser) -> Appl
 fn steps(
     server: &Server<'_>,
     wanted: &BTreeMap<String, UserDecision>,
-    memory: &Memory,
+    outcomes: &Outcomes,
 ) -> Vec<Step> {
     let Some(node) = server.pod.address() else {
         return Vec::new();
@@ -141,7 +141,7 @@ fn steps(
     let pod = &server.pod.facts.name;
     let users = wanted.iter();
     let told = users
-        .filter_map(|(name, decision)| Some((name, server.wants(name, decision, memory)?)))
+        .filter_map(|(name, decision)| Some((name, server.wants(name, decision, outcomes)?)))
         .filter(|(name, user)| !server.has(name, user))
         .map(|(name, user)| {
             let action = Action::Server(
@@ -181,7 +181,7 @@ fn missing(wanted: &BTreeMap<String, UserDecision>) -> Option<(Reason, String)> 
 fn refused(
     wanted: &BTreeMap<String, UserDecision>,
     servers: &[Server<'_>],
-    memory: &Memory,
+    outcomes: &Outcomes,
 ) -> Option<(Reason, String)> {
     let users = wanted.iter();
     let mut users = users.filter_map(|(name, decision)| Some((name, decision.user.as_ref()?)));
@@ -189,7 +189,7 @@ fn refused(
         let mut refusals = servers
             .iter()
             .filter(|server| !server.has(name, user))
-            .filter_map(|server| Some((server, server.refusal(name, user, memory)?)));
+            .filter_map(|server| Some((server, server.refusal(name, user, outcomes)?)));
         let (server, words) = refusals.next()?;
         let message = format!(
             "{} rejected the ACL rules of spec.auth.users[{name}] ({words}); correct them. Until \

@@ -28,7 +28,7 @@ use crate::{
 
 /// The login of each Secret that can be written.
 pub(crate) fn logins(now: &Situation<'_>) -> BTreeMap<String, UserLogin> {
-    let desired = now.wanted.bindings.logins.iter();
+    let desired = now.wanted.credentials.bindings.logins.iter();
     let decided = desired.filter_map(|(secret, login)| {
         let accepted = login
             .clone()
@@ -44,6 +44,7 @@ pub(crate) fn logins(now: &Situation<'_>) -> BTreeMap<String, UserLogin> {
 /// Why a Secret lacks its desired login, if servers are the cause.
 pub(super) fn shortcoming(now: &Situation<'_>) -> Option<(Reason, String)> {
     now.wanted
+        .credentials
         .bindings
         .logins
         .iter()
@@ -59,7 +60,7 @@ pub(super) fn shortcoming(now: &Situation<'_>) -> Option<(Reason, String)> {
 
 /// Whether a login is unpublished, so that the plan needs the ACLs of the other shards.
 pub(crate) fn is_pending(wanted: &Requirements, seen: &Observation) -> bool {
-    let mut desired = wanted.bindings.logins.iter();
+    let mut desired = wanted.credentials.bindings.logins.iter();
     desired.any(|(secret, login)| {
         login
             .as_ref()
@@ -70,10 +71,12 @@ pub(crate) fn is_pending(wanted: &Requirements, seen: &Observation) -> bool {
 /// What all binding Secrets keep from the first one that exists.
 pub(crate) fn kept(now: &Situation<'_>) -> Published {
     let own = now.wanted.names.binding_secret();
-    let mut names = [&own].into_iter().chain(now.wanted.bindings.logins.keys());
+    let mut names = [&own]
+        .into_iter()
+        .chain(now.wanted.credentials.bindings.logins.keys());
     let found = names.find_map(|name| live(now.seen, name));
     let found = found.map(Published::read).unwrap_or_default();
-    let is_replacing = now.wanted.encryption.as_ref().is_some_and(|wish| {
+    let is_replacing = now.wanted.config.encryption.as_ref().is_some_and(|wish| {
         let both = wish.offer.as_ref().ok().zip(wish.present.as_ref());
         both.is_some_and(|(offer, present)| offer.certificate != present.certificate)
     });
@@ -123,6 +126,7 @@ fn awaited<'a>(now: &Situation<'a>, secret: &str, login: &UserLogin) -> Option<&
     // Without servers, the ACL file that they will start with decides.
     let in_file = now
         .wanted
+        .credentials
         .users
         .get(&login.user)
         .and_then(|it| it.in_file.as_ref());

@@ -27,7 +27,7 @@ fn answering<'a>(now: &Situation<'a>) -> impl Iterator<Item = (&'a DataPod, Opti
 /// What to tell servers that let others in than they should, or differ in `CONFIG GET`.
 #[must_use]
 pub fn steps(now: &Situation<'_>) -> Vec<Step> {
-    let Some(wanted) = &now.wanted.clients else {
+    let Some(wanted) = &now.wanted.credentials.clients else {
         return Vec::new();
     };
     let differs =
@@ -54,7 +54,7 @@ pub fn steps(now: &Situation<'_>) -> Vec<Step> {
 /// Whether the master may let others in than the spec asks for, and cannot be asked.
 #[must_use]
 pub fn is_master_silent(now: &Situation<'_>) -> bool {
-    let wanted = now.wanted.clients.as_ref();
+    let wanted = now.wanted.credentials.clients.as_ref();
     let asks = wanted.is_some_and(|wanted| wanted.access != ClientAccess::Open);
     asks && now
         .master
@@ -64,7 +64,7 @@ pub fn is_master_silent(now: &Situation<'_>) -> bool {
 /// Why clients cannot log in everywhere as the spec asks for, if so.
 #[must_use]
 pub fn shortcoming(now: &Situation<'_>) -> Option<(Reason, String)> {
-    let wanted = now.wanted.clients.as_ref()?;
+    let wanted = now.wanted.credentials.clients.as_ref()?;
     if let Some(missing) = &wanted.missing {
         return Some(missing.clone());
     }

@@ -6,21 +6,27 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 
 use crate::{
     api::{Pipeline, Reason, names::Names},
-    controller::{memory::Memory, plan::input::view::Situation},
+    controller::{memory::ConfigState, plan::input::view::Situation},
 };
 
 const BEGINNING: &str = "clients are being refused for a missing or wrong password";
 
 /// The warning of a Pipeline or shard. Notes the master's counters in `memory`.
-pub(crate) fn warning(now: &Situation<'_>, memory: &mut Memory) -> Option<String> {
-    let secret = now.wanted.clients.as_ref()?.generated_in.as_ref()?;
+pub(crate) fn warning(now: &Situation<'_>, state: &mut ConfigState) -> Option<String> {
+    let secret = now
+        .wanted
+        .credentials
+        .clients
+        .as_ref()?
+        .generated_in
+        .as_ref()?;
     if let Some(master) = now.master.and_then(|it| it.answer.given()) {
         let is_reported = is_in(&now.seen.status.conditions);
-        memory
+        state
             .refused_logins
             .update(master, is_reported, now.seen.at);
     }
-    let is_due = memory.refused_logins.are_all(now.seen.at);
+    let is_due = state.refused_logins.are_all(now.seen.at);
     is_due.then(|| message(secret, now.wanted.shard.is_some()))
 }
 

@@ -6,7 +6,7 @@ use crate::controller::{observe::PodFacts, plan::input::view::Situation};
 /// from a password of which it is not known whether a server knows it.
 #[must_use]
 pub fn may_write(now: &Situation<'_>) -> bool {
-    let knowledge = &now.wanted.passwords;
+    let knowledge = &now.wanted.credentials.passwords;
     knowledge.doubtful.is_empty() && (knowledge.is_known || !anyone_runs(now))
 }
 

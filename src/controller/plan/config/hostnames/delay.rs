@@ -43,7 +43,7 @@ fn of_service(now: &Situation<'_>, live: &Service) -> Option<Delayed> {
     let created = live.metadata.creation_timestamp.as_ref()?.0;
     let has_default = has_named_load_balancer(live) && joins_running_cluster(now, created);
     let default = has_default.then_some(NAMED_DELAY);
-    let delay = now.wanted.external_delay.or(default)?;
+    let delay = now.wanted.discovery.external_delay.or(default)?;
     let is_new = delay.is_positive() && now.seen.time.duration_since(created) < delay;
     (is_new && !is_announced(now, &host)).then(|| Delayed {
         message: format!(

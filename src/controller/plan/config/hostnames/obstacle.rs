@@ -35,7 +35,7 @@ pub(super) fn of_certificate(
     request: &Request,
     desired: &DiscoveryStatus,
 ) -> Option<Obstacle> {
-    let wish = now.wanted.encryption.as_ref();
+    let wish = now.wanted.config.encryption.as_ref();
     let wish = wish.filter(|it| it.is_asked_for)?;
     let hosts = desired.hosts.values().chain(&desired.duke_host);
     let hosts: Vec<String> = hosts.cloned().collect();

@@ -46,7 +46,7 @@ const OWN: &str = "tls-cert-file";
 /// What the Secret should say now; nothing as long as there is no certificate.
 #[must_use]
 pub fn decide(now: &Situation<'_>) -> Option<Bundle> {
-    let wish = now.wanted.encryption.as_ref()?;
+    let wish = now.wanted.config.encryption.as_ref()?;
     let Some(present) = &wish.present else {
         return wish.first(stage(now, wish)?);
     };
@@ -255,7 +255,7 @@ fn unaware<'a>(now: &Situation<'a>, wish: &Wish, present: &Bundle) -> Vec<&'a st
 
 /// The names of the pods that say that they have yet to read the Secret.
 pub fn with_former_files<'a>(now: &Situation<'a>) -> impl Iterator<Item = &'a str> {
-    let wish = now.wanted.encryption.as_ref();
+    let wish = now.wanted.config.encryption.as_ref();
     let found = wish.and_then(|wish| {
         let present = wish.present.as_ref()?;
         let told = with_another_certificate(now, wish, present);
@@ -322,7 +322,7 @@ fn differing(report: &NodeReport, wanted: &Bundle) -> Vec<(String, String)> {
 /// Brings running servers to what the Secret says, and to the next step; then the Dukes.
 #[must_use]
 pub fn steps(now: &Situation<'_>, memory: &Memory) -> Vec<Step> {
-    let Some(wish) = &now.wanted.encryption else {
+    let Some(wish) = &now.wanted.config.encryption else {
         return Vec::new();
     };
     let Some(present) = &wish.present else {
@@ -349,7 +349,7 @@ pub fn steps(now: &Situation<'_>, memory: &Memory) -> Vec<Step> {
             .all(|(name, path)| report.config.get(*name) == Some(path));
         let switches = differing(report, &wanted);
         are_ready &= switches.is_empty();
-        if !memory.may_tell_of_tls(node, now.seen.at) {
+        if !memory.outcomes.may_tell_of_tls(node, now.seen.at) {
             continue;
         }
         if !has_files {
@@ -390,7 +390,7 @@ pub fn steps(now: &Situation<'_>, memory: &Memory) -> Vec<Step> {
 /// The verdict on how a group is encrypted; none for one that is not to be.
 #[must_use]
 pub fn verdict(now: &Situation<'_>) -> Option<Verdict> {
-    let wish = now.wanted.encryption.as_ref()?;
+    let wish = now.wanted.config.encryption.as_ref()?;
     let (truth, reason, message) = if wish.is_asked_for {
         judge(now, wish)
     } else if wish.present.is_none() && wish.offer.is_err() {

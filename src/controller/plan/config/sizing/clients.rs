@@ -84,7 +84,7 @@ impl ClientLimits {
     /// Adds the limits to the configuration file and to the directives for running servers.
     pub(super) fn apply(&self, wanted: &mut Requirements) {
         if self.is_marked {
-            wanted.file.text.push_str(MARKER);
+            wanted.config.file.text.push_str(MARKER);
         }
         let total = self.total.map(|size| (CLIENTS, size));
         for (name, value) in total.iter().chain(&self.others) {
@@ -96,6 +96,7 @@ impl ClientLimits {
             add(wanted, BUFFERS, &normal);
             if let Some(others) = others.filter(|it| !it.is_empty()) {
                 wanted
+                    .config
                     .live
                     .insert(BUFFERS.to_owned(), format!("{normal} {others}"));
             }

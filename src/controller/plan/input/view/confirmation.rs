@@ -18,7 +18,7 @@ use crate::{
 
 impl<'a> Situation<'a> {
     pub(crate) fn is_synchronous(&self) -> bool {
-        self.wanted.durability == Durability::Synchronous
+        self.wanted.master.durability == Durability::Synchronous
     }
 
     pub(crate) fn gate_of(&self, pod: &DataPod) -> Option<&'a GateReport> {

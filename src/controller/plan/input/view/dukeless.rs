@@ -22,7 +22,8 @@ impl Situation<'_> {
 
     fn may_lack_dukes(&self) -> bool {
         let (wanted, seen) = (self.wanted, self.seen);
-        let is_one_pod = wanted.one_pod.is_some() || seen.one_pod_stage(&wanted.names).is_some();
+        let is_one_pod =
+            wanted.pods.one_pod.is_some() || seen.one_pod_stage(&wanted.names).is_some();
         is_one_pod && !self.is_following() && self.stage().is_none() && self.has_one_server()
     }
 

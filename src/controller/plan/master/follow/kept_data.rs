@@ -31,7 +31,7 @@ const WHOLE: u64 = u64::MAX;
 
 /// Adds the data's replication IDs to the status that the group's first bootstrap writes.
 pub(super) fn record(now: &Situation<'_>, mut seeding: Seeding) -> Seeding {
-    let request = &now.wanted.follow;
+    let request = &now.wanted.master.follow;
     let (Some(link), Seeding::Steps(steps)) = (&request.backup, &mut seeding) else {
         return seeding;
     };
@@ -56,7 +56,7 @@ pub(super) fn record(now: &Situation<'_>, mut seeding: Seeding) -> Seeding {
 
 /// The same record for a group that needs no bootstrap, because the master of a deleted Pipeline still runs.
 pub(super) fn of_adopted_master(now: &Situation<'_>) -> Option<FollowStatus> {
-    let request = &now.wanted.follow;
+    let request = &now.wanted.master.follow;
     let is_adopted = now.seen.is_before_first_master() && now.master_answers();
     let is_due = is_adopted && request.backup.is_some() && request.origin.is_none();
     is_due.then(|| retained(now)).flatten()

@@ -25,7 +25,7 @@ use crate::{
 
 /// The progress with which a group begins to restore itself, in place of a bootstrap from empty servers.
 pub(super) fn recovery(now: &Situation<'_>, seeding: &Seeding) -> Option<FollowStatus> {
-    let request = &now.wanted.follow;
+    let request = &now.wanted.master.follow;
     let link = request
         .backup
         .as_ref()
@@ -57,7 +57,7 @@ pub(super) fn recovery(now: &Situation<'_>, seeding: &Seeding) -> Option<FollowS
 
 /// Records what the restore pod found in the store. `None` if the servers are to copy from that pod.
 pub(super) fn settle(now: &Situation<'_>, progress: &mut FollowStatus) -> Option<Finding> {
-    let request = &now.wanted.follow;
+    let request = &now.wanted.master.follow;
     let Some((purpose, link)) = request.own_store.zip(request.backup.as_ref()) else {
         progress.backup_store.take_if(|it| it.is_source);
         return None;
@@ -143,7 +143,7 @@ pub(super) fn hold(
     origin: &Origin,
     progress: &FollowStatus,
 ) -> Option<Finding> {
-    let request = &now.wanted.follow;
+    let request = &now.wanted.master.follow;
     let (Origin::Restore(store, _), Some(link), None) =
         (origin, &request.backup, request.own_store)
     else {

@@ -69,7 +69,7 @@ pub(super) fn read(now: &Situation<'_>, store: &StoreSpec, progress: &mut Follow
 
 /// The slots of each shard at the target, once the restore pod of shard 0 has read them.
 pub(crate) fn slot_map(now: &Situation<'_>) -> Vec<Slots> {
-    let Some(Origin::Restore(store, _)) = now.wanted.follow.origin.as_deref() else {
+    let Some(Origin::Restore(store, _)) = now.wanted.master.follow.origin.as_deref() else {
         return Vec::new();
     };
     let found = report(now, &store.location()).map(|it| it.coverage.slot_map);
@@ -79,7 +79,7 @@ pub(crate) fn slot_map(now: &Situation<'_>) -> Vec<Slots> {
 
 /// The size of the RDB file that the servers are copying from a store.
 pub(crate) fn backup_bytes(now: &Situation<'_>) -> Option<u64> {
-    let Some(Origin::Restore(store, _)) = now.wanted.follow.origin.as_deref() else {
+    let Some(Origin::Restore(store, _)) = now.wanted.master.follow.origin.as_deref() else {
         return None;
     };
     let backup = report(now, &store.location())?.backup?;
@@ -88,10 +88,10 @@ pub(crate) fn backup_bytes(now: &Situation<'_>) -> Option<u64> {
 
 /// The status of the restore pod, once that has found the data that the servers are to copy.
 pub(crate) fn target(now: &Situation<'_>) -> Option<Status> {
-    let Some(Origin::Restore(store, _)) = now.wanted.follow.origin.as_deref() else {
+    let Some(Origin::Restore(store, _)) = now.wanted.master.follow.origin.as_deref() else {
         return None;
     };
-    let is_copied = now.wanted.follow.own_store != Some(OwnStore::Check);
+    let is_copied = now.wanted.master.follow.own_store != Some(OwnStore::Check);
     report(now, &store.location()).filter(|it| it.serving && is_copied)
 }
 

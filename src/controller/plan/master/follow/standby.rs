@@ -82,6 +82,7 @@ fn differing_settings(now: &Situation<'_>) -> Vec<String> {
         let ours = if name == "databases" {
             let mut lines = now
                 .wanted
+                .config
                 .file
                 .text
                 .lines()
@@ -92,7 +93,7 @@ fn differing_settings(now: &Situation<'_>) -> Vec<String> {
             // Having more does no harm.
             (count < theirs.parse().ok()?).then(|| count.to_string())?
         } else {
-            let ours = now.wanted.live.get(&name).map(String::as_str);
+            let ours = now.wanted.config.live.get(&name).map(String::as_str);
             let ours = ours.or_else(|| value::default_value(&name))?;
             (!value::is_same(&name, ours, &theirs)).then(|| ours.to_owned())?
         };

@@ -55,7 +55,7 @@ fn set(now: &Situation<'_>, pod: &DataPod, timer: Timer, applies: bool) -> Optio
         (temporary, usual)
     };
     let reported = pod.answer.given()?.config.get(directive)?;
-    let live = &now.wanted.live;
+    let live = &now.wanted.config.live;
     let old_name = directive.replace("replica", "slave");
     if reported != from || live.contains_key(directive) || live.contains_key(&old_name) {
         return None;

@@ -11,7 +11,7 @@ use k8s_openapi::api::apps::v1::Deployment;
 use super::crowd::Crowd;
 use crate::{
     controller::{
-        memory::{Crowding, Memory},
+        memory::{Crowding, MasterState},
         plan::{
             input::{mode::Change, view::Situation},
             step::{Action, Removal, Step},
@@ -30,19 +30,19 @@ const PAUSE_MAX: Duration = Duration::from_hours(24);
 pub fn respread(
     now: &Situation<'_>,
     deployment: Option<&Deployment>,
-    memory: &mut Memory,
+    state: &mut MasterState,
     is_idle: bool,
 ) -> Option<Step> {
     let Some(crowd) = Crowd::of(now) else {
         // While a pod is replaced the node is not crowded: that is no sign that it helped.
         let mut dukes = now.seen.dukes.iter();
         if dukes.all(|duke| duke.facts.may_serve(now.seen.time)) && may_spare_one(now, deployment) {
-            memory.crowding = None;
+            state.crowding = None;
         }
         return None;
     };
     let at = now.seen.at;
-    let crowding = memory.crowding.get_or_insert(Crowding {
+    let crowding = state.crowding.get_or_insert(Crowding {
         since: at,
         attempts: 0,
     });

@@ -21,7 +21,7 @@ use std::net::{IpAddr, SocketAddr};
 use crate::{
     api::DataNode,
     controller::{
-        memory::{Memory, Missed},
+        memory::{MasterState, Missed},
         observe::{DataPod, Kubelet, MainContainer, Phase},
         plan::input::view::{Situation, majority},
     },
@@ -36,13 +36,13 @@ enum Liveness {
 }
 
 /// Keeps in mind what kubelets had said when pods were missed.
-pub(super) fn note(now: &Situation<'_>, memory: &mut Memory) {
+pub(super) fn note(now: &Situation<'_>, state: &mut MasterState) {
     let missing: Vec<&DataNode> = missing(now).collect();
-    memory
+    state
         .missed
         .retain(|uid, _| missing.iter().any(|node| node.uid == *uid));
     for node in missing {
-        let missed = memory
+        let missed = state
             .missed
             .entry(node.uid.clone())
             .or_insert_with(|| Missed {
@@ -66,8 +66,8 @@ fn running<'s>(now: &Situation<'s>, node: &DataNode) -> impl Iterator<Item = &'s
 }
 
 /// Whether a kubelet has told of a pod that it started since a data node was missed there.
-fn has_started_another(now: &Situation<'_>, memory: &Memory, node: &DataNode) -> bool {
-    memory
+fn has_started_another(now: &Situation<'_>, state: &MasterState, node: &DataNode) -> bool {
+    state
         .missed
         .get(&node.uid)
         .is_some_and(|missed| running(now, node).any(|uid| !missed.running.contains(uid)))
@@ -85,7 +85,7 @@ pub(super) fn silent_nodes(now: &Situation<'_>) -> Vec<String> {
 }
 
 /// Why nobody may be made master yet: somebody may be master out of our sight.
-pub(super) fn doubt(now: &Situation<'_>, memory: &Memory) -> Option<String> {
+pub(super) fn doubt(now: &Situation<'_>, state: &MasterState) -> Option<String> {
     let recorded = &now.seen.status.data_nodes;
     if recorded.is_empty() {
         return unrecorded(now);
@@ -97,7 +97,7 @@ pub(super) fn doubt(now: &Situation<'_>, memory: &Memory) -> Option<String> {
     let mut answering = 0_usize;
     let mut doubts = Vec::new();
     for node in recorded {
-        match liveness(now, memory, node) {
+        match liveness(now, state, node) {
             Liveness::Answers => answering = answering.saturating_add(1),
             Liveness::Dead => {}
             Liveness::MayLive(why) if is_master(&node) => {
@@ -156,9 +156,9 @@ fn unrecorded(now: &Situation<'_>) -> Option<String> {
         .then(|| format!("{answering} of the required {needed} data pods respond"))
 }
 
-fn liveness(now: &Situation<'_>, memory: &Memory, node: &DataNode) -> Liveness {
+fn liveness(now: &Situation<'_>, state: &MasterState, node: &DataNode) -> Liveness {
     let Some(pod) = present(now, node) else {
-        return liveness_of_missing(now, memory, node);
+        return liveness_of_missing(now, state, node);
     };
     if answers(pod) {
         return Liveness::Answers;
@@ -170,8 +170,8 @@ fn liveness(now: &Situation<'_>, memory: &Memory, node: &DataNode) -> Liveness {
     Liveness::MayLive(format!("{name} runs on {place} and does not respond"))
 }
 
-fn liveness_of_missing(now: &Situation<'_>, memory: &Memory, node: &DataNode) -> Liveness {
-    if is_known_to_have_ended(now, node) || has_started_another(now, memory, node) {
+fn liveness_of_missing(now: &Situation<'_>, state: &MasterState, node: &DataNode) -> Liveness {
+    if is_known_to_have_ended(now, node) || has_started_another(now, state, node) {
         return Liveness::Dead;
     }
     let (pod, place) = (&node.pod, &node.node);
@@ -183,7 +183,7 @@ fn liveness_of_missing(now: &Situation<'_>, memory: &Memory, node: &DataNode) ->
     match now.seen.kubelets.get(place) {
         Some(Kubelet::Gone) => Liveness::Dead,
         Some(Kubelet::Ready { renewed }) => {
-            let missed = memory.missed.get(&node.uid);
+            let missed = state.missed.get(&node.uid);
             let before = missed.and_then(|missed| missed.renewed.as_ref());
             if before.is_some_and(|before| before != renewed) {
                 Liveness::Dead

@@ -30,7 +30,7 @@ use super::{
 };
 use crate::{
     controller::{
-        memory::Memory,
+        memory::{MasterState, lasted},
         observe::{Answer, DataPod, MainContainer},
         plan::{input::view::Situation, master::rollback, pods::retained},
     },
@@ -75,17 +75,17 @@ struct Pending {
 }
 
 /// Chooses.
-pub(super) fn choose<'a>(now: &Situation<'a>, memory: &Memory) -> Choice<'a> {
+pub(super) fn choose<'a>(now: &Situation<'a>, state: &MasterState) -> Choice<'a> {
     let candidates = candidates(now);
-    let wait = |why: String| wait(now, memory, &candidates, why);
-    if let Some(why) = living_master(now).or_else(|| absence::doubt(now, memory)) {
+    let wait = |why: String| wait(now, state, &candidates, why);
+    if let Some(why) = living_master(now).or_else(|| absence::doubt(now, state)) {
         return wait(why);
     }
     if candidates
         .iter()
         .any(|candidate| candidate.report.role == Role::Master)
     {
-        return serving::choose(now, memory, &candidates);
+        return serving::choose(now, state, &candidates);
     }
     let best = best(now, &candidates);
     let doubt = confirmed::doubt(now, &candidates, best.unwrap_or_default());
@@ -105,13 +105,13 @@ pub(super) fn choose<'a>(now: &Situation<'a>, memory: &Memory) -> Choice<'a> {
         // Who missed the master's end has missed its last writes, too.
         && !absence::has_dead_link(now, best.report)
     {
-        let has_lasted = Memory::lasted(memory.leaderless_since, now.seen.at);
+        let has_lasted = lasted(state.leaderless_since, now.seen.at);
         return match silent_equal(now).filter(|_| has_lasted < PATIENCE) {
             Some(name) => Choice::Wait(format!("{name} may have newer data and does not respond")),
             None => take(now, best),
         };
     }
-    if let Some(waiting) = wait_for_more(now, memory, &candidates, doubt) {
+    if let Some(waiting) = wait_for_more(now, state, &candidates, doubt) {
         return waiting;
     }
     match best {
@@ -213,11 +213,11 @@ fn is_starting(pod: &DataPod) -> bool {
 /// Keeps waiting, and also offers the choices to a user once that takes too long.
 fn wait<'a>(
     now: &Situation<'_>,
-    memory: &Memory,
+    state: &MasterState,
     candidates: &[Candidate<'_>],
     why: String,
 ) -> Choice<'a> {
-    let has_lasted = Memory::lasted(memory.leaderless_since, now.seen.at);
+    let has_lasted = lasted(state.leaderless_since, now.seen.at);
     if !is_time_to_ask(now, has_lasted) || candidates.is_empty() {
         return Choice::Wait(why);
     }
@@ -231,7 +231,7 @@ fn wait<'a>(
 /// Waits for pods that may hold data and can still come, and then while there is a `doubt` about confirmed writes.
 fn wait_for_more<'a>(
     now: &Situation<'_>,
-    memory: &Memory,
+    state: &MasterState,
     candidates: &[Candidate<'_>],
     doubt: Option<String>,
 ) -> Option<Choice<'a>> {
@@ -243,7 +243,7 @@ fn wait_for_more<'a>(
         .first()
         .map(|pending| pending.why.clone())
         .or(doubt)?;
-    Some(wait(now, memory, candidates, why))
+    Some(wait(now, state, candidates, why))
 }
 
 fn with_choices(why: &str, candidates: &[Candidate<'_>]) -> String {

@@ -17,7 +17,7 @@ use crate::{
 fn needed(now: &Situation<'_>) -> usize {
     let all = usize::from(now.wanted.data);
     now.witnesses()
-        .unwrap_or_else(|| now.wanted.durability.witnesses(all))
+        .unwrap_or_else(|| now.wanted.master.durability.witnesses(all))
 }
 
 /// Whether as many as are needed have run on since they caught up: Dukes that saw them so count these, too.
@@ -89,13 +89,22 @@ pub(super) fn complete_log<'c, 'a>(
     candidates: &'c [Candidate<'a>],
 ) -> Option<&'c Candidate<'a>> {
     let is_always = |value: &String| value == "always";
-    let at_once = now.wanted.live.get("appendfsync").is_some_and(is_always)
+    let at_once = now
+        .wanted
+        .config
+        .live
+        .get("appendfsync")
+        .is_some_and(is_always)
         && now.seen.status.append_fsync.as_ref().is_none_or(is_always);
     // Also a process that is no witness may have more.
     let has_followed = |one: &Candidate<'_>| one.provenance == Provenance::InTouch;
     let is_newest = at_once || !candidates.iter().any(has_followed);
-    let then = now.seen.status.durability.unwrap_or(now.wanted.durability);
-    if [then, now.wanted.durability] != [Durability::AckedDurable; 2] || !is_newest {
+    let then = now
+        .seen
+        .status
+        .durability
+        .unwrap_or(now.wanted.master.durability);
+    if [then, now.wanted.master.durability] != [Durability::AckedDurable; 2] || !is_newest {
         return None;
     }
     let is_synced = |one: &Candidate<'_>| {
@@ -139,5 +148,5 @@ fn is_begun(now: &Situation<'_>, one: &Candidate<'_>) -> bool {
 /// Whether so many do not follow a master that they may have had another one, and confirmed writes to that.
 pub(super) fn is_outnumbered(now: &Situation<'_>, followers: usize) -> bool {
     let pods = now.seen.status.data_nodes.len();
-    followers + 1 < now.wanted.durability.witnesses(pods)
+    followers + 1 < now.wanted.master.durability.witnesses(pods)
 }

@@ -8,7 +8,7 @@
 use crate::{
     api::{DataNode, Durability, PipelineStatus},
     controller::{
-        memory::{Departure, Memory},
+        memory::{Departure, MasterState, Memory},
         observe::DataPod,
         plan::{
             input::view::Situation,
@@ -23,19 +23,20 @@ use crate::{
 const HISTORIES: usize = 8;
 
 /// Keeps in mind how far those who stay have to get before those who have left count no more.
-pub(super) fn note_departure(now: &Situation<'_>, memory: &mut Memory) {
+pub(super) fn note_departure(now: &Situation<'_>, state: &mut MasterState) {
     let recorded = now.seen.status.data_nodes.iter();
-    let gone = recorded.filter(|node| now.wanted.durability.is_confirmed() && has_left(now, node));
+    let gone =
+        recorded.filter(|node| now.wanted.master.durability.is_confirmed() && has_left(now, node));
     let pods: Vec<String> = gone.map(|node| node.uid.clone()).collect();
     let master = now.master.and_then(|pod| pod.answer.given());
     let Some(master) = master.filter(|_| !pods.is_empty() && now.master_answers()) else {
-        memory.departure = None;
+        state.departure = None;
         return;
     };
     let (history, offset) = (master.history.id.clone(), master.offset);
-    let known = memory.departure.take();
+    let known = state.departure.take();
     let known = known.filter(|known| known.pods == pods && known.history == history);
-    memory.departure = Some(known.unwrap_or(Departure {
+    state.departure = Some(known.unwrap_or(Departure {
         pods,
         history,
         offset,
@@ -88,7 +89,7 @@ pub(in crate::controller::plan) fn keep(
         note_silent(status, now, report);
     }
     // Who has left counts until all who stay have what it had: clients may have been told that it has their writes.
-    let departure = memory.departure.as_ref();
+    let departure = memory.master.departure.as_ref();
     let is_missed =
         those_who_stay_hold(now).is_err() || departure.is_some_and(|it| is_anybody_behind(now, it));
     status
@@ -190,7 +191,7 @@ fn note_caught_up(status: &mut PipelineStatus, now: &Situation<'_>, pod: &DataPo
 /// Whether the record has yet to say that a node's process has caught up, which it is about to.
 pub(in crate::controller::plan) fn is_awaited(now: &Situation<'_>, node: &DataNode) -> bool {
     let is_other = node.run_id.is_some() && node.caught_up != node.run_id;
-    now.wanted.durability.is_confirmed() && node.in_sync && is_other
+    now.wanted.master.durability.is_confirmed() && node.in_sync && is_other
 }
 
 /// A pod as the record holds it; nothing for one that has no address or node yet.

@@ -15,7 +15,7 @@ use crate::{
         shard::Shard,
     },
     controller::{
-        memory::Memory,
+        memory::{MasterState, lasted},
         observe::{DataPod, peer::Survey},
         plan::{
             input::{
@@ -35,7 +35,7 @@ use crate::{
 };
 
 /// Replaces a bootstrap's promotion with the steps that a shard needs, or holds the bootstrap.
-pub(crate) fn adapt(now: &Situation<'_>, memory: &mut Memory, seeding: Seeding) -> Seeding {
+pub(crate) fn adapt(now: &Situation<'_>, state: &mut MasterState, seeding: Seeding) -> Seeding {
     let (Some(shard), Seeding::Steps(steps)) = (&now.wanted.shard, &seeding) else {
         return seeding;
     };
@@ -64,7 +64,7 @@ pub(crate) fn adapt(now: &Situation<'_>, memory: &mut Memory, seeding: Seeding) 
                 "the server at {node} is not in Cluster mode; check spec.pipeline.command"
             ));
         };
-        if let Some(held) = hold(now, memory, shard, chosen) {
+        if let Some(held) = hold(now, state, shard, chosen) {
             return held;
         }
         let expected = Expected {
@@ -82,12 +82,12 @@ pub(crate) fn adapt(now: &Situation<'_>, memory: &mut Memory, seeding: Seeding) 
 /// Why the selected server is not promoted yet.
 fn hold(
     now: &Situation<'_>,
-    memory: &mut Memory,
+    state: &mut MasterState,
     shard: &Shard,
     chosen: Server<'_>,
 ) -> Option<Seeding> {
     let (name, report) = (&chosen.pod.facts.name, chosen.pod.answer.given()?);
-    let is_late = Memory::lasted(memory.leaderless_since, now.seen.at) >= PATIENCE;
+    let is_late = lasted(state.leaderless_since, now.seen.at) >= PATIENCE;
     let is_ordered = now.seen.order.is_some();
     if now.is_fresh() && !image::can_be_shard(report.product == Product::Valkey, &report.version) {
         let version = &report.version;
@@ -111,7 +111,7 @@ fn hold(
             Seeding::Waiting(why)
         });
     }
-    memory.awaits_survey = true;
+    state.awaits_survey = true;
     let waiting = conflict(now, shard, chosen, report);
     let waiting = waiting.or_else(|| unreached(now, is_late || is_ordered));
     waiting.map(Seeding::Waiting)
@@ -240,12 +240,12 @@ fn promotion(
 pub(crate) fn placeholder(now: &Situation<'_>) -> Option<SocketAddr> {
     now.wanted.shard.as_ref()?;
     let is_copying = match now.stage()? {
-        FollowStage::Demoting => now.wanted.follow.own_store.is_none(),
+        FollowStage::Demoting => now.wanted.master.follow.own_store.is_none(),
         FollowStage::Following => now.is_following(),
         FollowStage::Promoting => now.servers().all(|(_, it)| it.role != Role::Master),
         FollowStage::Pending | FollowStage::Promoted => false,
     };
-    let port = match now.wanted.encryption {
+    let port = match now.wanted.config.encryption {
         Some(_) => REDIS_TLS_PORT,
         None => REDIS_PORT,
     };

@@ -7,7 +7,7 @@ use std::{collections::BTreeSet, time::Duration};
 use crate::{
     api::{FollowStage, shard::Shard},
     controller::{
-        memory::Memory,
+        memory::{MasterState, Memory},
         observe::{
             Observation,
             peer::{Peer, Survey},
@@ -33,30 +33,30 @@ pub(crate) fn survey(wanted: &Requirements, seen: &Observation, memory: &Memory)
     let mut standby = seen.status.standby.iter();
     let is_urgent =
         standby.any(|it| it.stage == FollowStage::Promoting) && seen.status.last_master.is_none();
-    if memory.awaits_survey || is_urgent {
+    if memory.master.awaits_survey || is_urgent {
         return Some(Survey::All);
     }
     let members = topology::members(&Situation::of(wanted, seen));
     let master = members.first()?;
     let mut others = seen.peers.shards.iter().filter_map(Peer::master_id);
-    let is_new = |it: &Server<'_>| !memory.joined.contains(&it.node.id);
+    let is_new = |it: &Server<'_>| !memory.master.joined.contains(&it.node.id);
     let is_due = members.iter().any(is_new) || others.any(|id| master.view.get(id).is_none());
     is_due.then_some(Survey::Masters)
 }
 
 /// Notes which identities every other master knows, so that those are not asked again.
-pub(crate) fn remember(now: &Situation<'_>, memory: &mut Memory) {
+pub(crate) fn remember(now: &Situation<'_>, state: &mut MasterState) {
     // A bootstrap that is still due asks again.
-    memory.awaits_survey = false;
+    state.awaits_survey = false;
     let peers = &now.seen.peers;
     if peers.survey.is_none() {
         return;
     }
     let has_answered = |peer: &Peer| peer.master.is_none() || peer.answering_master().is_some();
-    memory.joined.clear();
+    state.joined.clear();
     if peers.shards.iter().all(has_answered) && topology::gaps(now).is_empty() {
         let members = topology::members(now).into_iter();
-        memory.joined.extend(members.map(|it| it.node.id.clone()));
+        state.joined.extend(members.map(|it| it.node.id.clone()));
     }
 }
 

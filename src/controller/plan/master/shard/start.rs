@@ -9,7 +9,7 @@ use std::time::Duration;
 use crate::{
     api::{ConditionType, Reason, Slots, Verdict},
     controller::{
-        memory::Memory,
+        memory::{MasterState, lasted},
         plan::{
             input::{
                 topology::{self, Server, is_starting},
@@ -26,9 +26,9 @@ use crate::{
 const PATIENCE: Duration = Duration::from_mins(1);
 
 /// The steps that set the role labels. A starting shard's data pods have none.
-pub(crate) fn label(now: &Situation<'_>, memory: &mut Memory) -> Vec<Step> {
+pub(crate) fn label(now: &Situation<'_>, state: &mut MasterState) -> Vec<Step> {
     if !is_starting(now) {
-        memory.joining_since = None;
+        state.joining_since = None;
         return roles::label(now);
     }
     let master = topology::master(now).filter(|it| !it.pod.facts.terminating);
@@ -36,12 +36,12 @@ pub(crate) fn label(now: &Situation<'_>, memory: &mut Memory) -> Vec<Step> {
     let lives =
         roles::master_pod(now).is_some_and(|it| it.facts.is_living() && !roles::says_otherwise(it));
     let awaits_peer = now.seen.peers.shards.iter().any(|it| it.is_loading);
-    let since = memory.joining_since.filter(|_| lives && !awaits_peer);
-    memory.joining_since = since.or_else(|| master.map(|_| now.seen.at));
+    let since = state.joining_since.filter(|_| lives && !awaits_peer);
+    state.joining_since = since.or_else(|| master.map(|_| now.seen.at));
     let is_complete = master.is_some() && shortcoming(now).is_none();
     // Pods that are all being deleted can still hand over to each other.
     let is_ending = now.seen.data.iter().all(|it| it.facts.terminating);
-    if is_complete || is_ending || Memory::lasted(memory.joining_since, now.seen.at) >= PATIENCE {
+    if is_complete || is_ending || lasted(state.joining_since, now.seen.at) >= PATIENCE {
         roles::label(now)
     } else {
         roles::withhold(now)
@@ -61,7 +61,7 @@ pub(crate) fn finding(now: &Situation<'_>) -> Option<Verdict> {
 
 /// What a client would miss in the slot map of one of the servers.
 fn shortcoming(now: &Situation<'_>) -> Option<String> {
-    let has_names = now.wanted.hostnames.is_some() && now.seen.status.discovery.is_some();
+    let has_names = now.wanted.discovery.hostnames.is_some() && now.seen.status.discovery.is_some();
     now.servers().find_map(|(pod, report)| {
         let (name, view) = (&pod.facts.name, Server::of(pod)?.view);
         let nodes = || view.nodes.iter().filter(|it| !it.is_failing);

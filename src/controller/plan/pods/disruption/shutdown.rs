@@ -29,7 +29,7 @@ pub(in crate::controller::plan) fn may_lose_all(now: &Situation<'_>) -> Result<(
             return Err(format!("{} has yet to move to a new PVC", pod.facts.name));
         }
     }
-    if !now.wanted.persists {
+    if !now.wanted.pods.persists {
         return Err("the servers save no data; enable save or appendonly".to_owned());
     }
     for pod in now.seen.data.iter().filter(|pod| has_to_save(pod)) {

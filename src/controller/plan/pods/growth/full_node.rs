@@ -26,7 +26,7 @@ pub(super) fn may_replace(
 ) -> Result<(), String> {
     let ready = now.seen.data.iter().filter(|pod| pod.facts.ready).count();
     let is_late = |since| now.seen.time.duration_since(since) >= PATIENCE;
-    let borrows = now.wanted.one_pod.is_some();
+    let borrows = now.wanted.pods.one_pod.is_some();
     let remedy = if is_last && !borrows && now.wanted.data < PODS_MIN {
         format!(
             "set spec.pipeline.replicas to {PODS_MIN}, so that the operator can replace the pod"

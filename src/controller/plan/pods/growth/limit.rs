@@ -11,7 +11,7 @@ use super::{
 use crate::{
     api::{ConditionType, Reason, ResizePolicy},
     controller::{
-        memory::Memory,
+        memory::{Outcomes, PodsState},
         observe::DataPod,
         plan::{
             input::{
@@ -35,7 +35,8 @@ pub(super) fn plan(
     now: &Situation<'_>,
     size: Option<Size>,
     is_rewritten: bool,
-    memory: &mut Memory,
+    state: &mut PodsState,
+    outcomes: &Outcomes,
     growth: &mut Growth,
 ) {
     if now.mode().activity == Activity::Hibernating {
@@ -44,12 +45,12 @@ pub(super) fn plan(
     let live = now.seen.stateful_set(&now.wanted.names);
     let is_settled =
         !is_rewritten && size.is_none_or(|it| live.and_then(size::limit_of) == Some(it.limit));
-    let eviction = size.and_then(|it| measure(now, it, memory));
+    let eviction = size.and_then(|it| measure(now, it, state));
     let consequence = if eviction.is_some() { EVICTS } else { "" };
     growth
         .findings
         .extend(eviction.map(|why| (Reason::GrowthTooSlow, why)));
-    let size = match size.map(|it| is_full(now, it, memory).map(|is_full| is_full.then_some(it))) {
+    let size = match size.map(|it| is_full(now, it, state).map(|is_full| is_full.then_some(it))) {
         Some(Ok(size)) => size,
         Some(Err(why)) => {
             let message = format!("memory cannot grow: {why}");
@@ -63,7 +64,7 @@ pub(super) fn plan(
         let outcome = if !now.may(Change::RollingUpdate) {
             Err(PAUSED.to_owned())
         } else if is_settled {
-            grow(now, target, memory, growth)
+            grow(now, target, state, outcomes, growth)
         } else if is_rewritten || live.is_none() {
             Ok(())
         } else {
@@ -97,8 +98,8 @@ pub(super) fn plan(
 }
 
 /// Notes the master's use of memory. Returns a message if it has recently evicted keys below the bound.
-fn measure(now: &Situation<'_>, size: Size, memory: &mut Memory) -> Option<String> {
-    let (fill, at) = (&mut memory.fill, now.seen.at);
+fn measure(now: &Situation<'_>, size: Size, state: &mut PodsState) -> Option<String> {
+    let (fill, at) = (&mut state.fill, now.seen.at);
     let master = now.master.filter(|_| now.master_answers());
     if let Some(report) = master.and_then(|it| it.answer.given()) {
         fill.update(report, size.max_memory(now)?, now.seen.spec_generation, at);
@@ -117,8 +118,8 @@ fn measure(now: &Situation<'_>, size: Size, memory: &mut Memory) -> Option<Strin
 }
 
 /// Whether a server needs more memory now or soon, or else why the spec rules growth out.
-fn is_full(now: &Situation<'_>, size: Size, memory: &Memory) -> Result<bool, &'static str> {
-    if now.wanted.lifecycle.resize_policy == ResizePolicy::Restart {
+fn is_full(now: &Situation<'_>, size: Size, state: &PodsState) -> Result<bool, &'static str> {
+    if now.wanted.pods.lifecycle.resize_policy == ResizePolicy::Restart {
         return Err("that needs an in-place resize; remove spec.pipeline.resizePolicy");
     }
     // A server's own `maxmemory` lags behind a step, and would cause a second one.
@@ -136,7 +137,7 @@ fn is_full(now: &Situation<'_>, size: Size, memory: &Memory) -> Result<bool, &'s
         .servers()
         .filter(|(pod, it)| is_judged(pod) && !it.loading);
     let used = servers.map(|(_, it)| it.usage.counted.max(it.usage.dataset));
-    let fills_fast = size.limit < size.bound && memory.fill.threatens(max_memory, now.seen.at);
+    let fills_fast = size.limit < size.bound && state.fill.threatens(max_memory, now.seen.at);
     Ok(fills_fast || used.max() >= Some(max_memory / 100 * percent))
 }
 
@@ -144,7 +145,8 @@ fn is_full(now: &Situation<'_>, size: Size, memory: &Memory) -> Result<bool, &'s
 fn grow(
     now: &Situation<'_>,
     target: Size,
-    memory: &mut Memory,
+    state: &mut PodsState,
+    outcomes: &Outcomes,
     growth: &mut Growth,
 ) -> Result<(), String> {
     let pods = || {
@@ -167,7 +169,7 @@ fn grow(
         resize.is_some_and(|it| it.requested.includes(&resources))
     });
     let mut obstacle = None;
-    if !unasked.is_empty() && is_admitted(now, target, memory, &mut growth.steps)? {
+    if !unasked.is_empty() && is_admitted(now, target, state, &mut growth.steps)? {
         for pod in unasked {
             if pod.facts.resize.is_none() {
                 let mark = |it| ApiRequest::MarkPod(it, resize::GROWING.to_owned());
@@ -178,7 +180,7 @@ fn grow(
                 |it| ApiRequest::ResizePod(it, resources.clone()),
                 "is growing",
             );
-            let refused = refusal(&request, memory).map(|why| {
+            let refused = refusal(&request, outcomes).map(|why| {
                 format!(
                     "{why}. If the cluster cannot resize pods in place, as before Kubernetes 1.33, set \
                      spec.pipeline.resources.limits.memory to {} and raise the request with it",
@@ -208,7 +210,7 @@ fn grow(
 fn is_admitted(
     now: &Situation<'_>,
     target: Size,
-    memory: &mut Memory,
+    state: &mut PodsState,
     steps: &mut Vec<Step>,
 ) -> Result<bool, String> {
     let trial = now.seen.stateful_set(&now.wanted.names).and_then(|live| {
@@ -219,7 +221,7 @@ fn is_admitted(
     let Some(trial) = trial else {
         return Ok(false);
     };
-    let hold = successor::check(now, (trial, "larger data pods"), memory, steps);
+    let hold = successor::check(now, (trial, "larger data pods"), state, steps);
     match hold.map(|it| it.obstacle) {
         None => Ok(true),
         // A restarted operator has no verdict yet.

@@ -55,7 +55,7 @@ impl Size {
     ) -> Option<Self> {
         let (bound, spec) = (
             bytes(bounds(now)?.memory.as_ref())?,
-            now.wanted.sizing.as_ref()?,
+            now.wanted.config.sizing.as_ref()?,
         );
         let spec_limit = spec.limit?;
         let live = now.seen.stateful_set(&now.wanted.names);
@@ -75,7 +75,7 @@ impl Size {
         let initial = initial.filter(|it| *it > spec_limit);
         let is_first = is_new && now.seen.data.is_empty();
         let is_restore = matches!(
-            now.wanted.follow.origin.as_deref(),
+            now.wanted.master.follow.origin.as_deref(),
             Some(Origin::Restore(..))
         );
         let was_provisional = is_restore && applied(now).is_some_and(|it| it <= spec_limit);
@@ -121,7 +121,7 @@ impl Size {
 
     /// `maxmemory` at this limit, if the operator derives it.
     pub(super) fn max_memory(self, now: &Situation<'_>) -> Option<u64> {
-        now.wanted.sizing.as_ref()?.max_memory(self.limit)
+        now.wanted.config.sizing.as_ref()?.max_memory(self.limit)
     }
 
     /// The limit for the status, if it lasts and is above the spec's.

@@ -6,7 +6,7 @@ use super::{Growth, PAUSED, bounds, is_reported, refusal};
 use crate::{
     api::{Reason, maintenance::growth::bytes},
     controller::{
-        memory::Memory,
+        memory::{Observations, Outcomes},
         observe::{ClaimFacts, DataPod},
         plan::{
             input::{mode::Change, view::Situation},
@@ -21,7 +21,8 @@ const GIB: u64 = 1 << 30;
 pub(super) fn plan(
     now: &Situation<'_>,
     backup_bytes: Option<u64>,
-    memory: &Memory,
+    observations: &Observations,
+    outcomes: &Outcomes,
     growth: &mut Growth,
 ) {
     let bound = bounds(now).and_then(|it| bytes(it.storage.as_ref()));
@@ -48,7 +49,7 @@ pub(super) fn plan(
         .all(|it| !is_expanding(it) && size_of(it) >= Some(target));
     let pods = now.seen.data.iter();
     let short = pods
-        .filter_map(|pod| short_capacity(now, pod, memory))
+        .filter_map(|pod| short_capacity(now, pod, observations))
         .min();
     match short.filter(|_| is_settled) {
         Some(size) if size < bound => target = target.max(next_size(size).min(bound)),
@@ -71,7 +72,7 @@ pub(super) fn plan(
         } else if now.may(Change::Volumes) {
             let why = format!("expanding {name} to {size}");
             let step = ApiRequest::GrowClaim(Target::new(name, &claim.uid), size.clone()).step(why);
-            let refused = refusal(&step, memory)
+            let refused = refusal(&step, outcomes)
                 .map(|why| format!("{why}; check the quota, and the class's allowVolumeExpansion"));
             growth.steps.push(step);
             refused
@@ -94,9 +95,9 @@ fn next_size(size: u64) -> u64 {
 }
 
 /// The capacity of a pod's PVC, if its free space is less than twice what a snapshot or AOF rewrite needs, or than a fifth.
-fn short_capacity(now: &Situation<'_>, pod: &DataPod, memory: &Memory) -> Option<u64> {
+fn short_capacity(now: &Situation<'_>, pod: &DataPod, observations: &Observations) -> Option<u64> {
     let capacity = storage::claim_of(now, pod)?.volume.capacity?;
-    let (disk, report) = memory.incidents.disk(pod).zip(pod.answer.given())?;
+    let (disk, report) = observations.incidents.disk(pod).zip(pod.answer.given())?;
     // Otherwise the agent's reading predates the last expansion, or the volume is a directory on a shared disk.
     let is_own = (capacity / 4 * 3..=capacity.saturating_mul(2)).contains(&disk.total_bytes);
     let used = disk.total_bytes.saturating_sub(disk.available_bytes);

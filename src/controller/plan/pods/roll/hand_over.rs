@@ -4,7 +4,7 @@ use std::{net::SocketAddr, time::Duration};
 
 use crate::{
     controller::{
-        memory::Memory,
+        memory::{Memory, Outcomes, lasted},
         observe::DataPod,
         plan::{
             input::view::Situation,
@@ -25,10 +25,11 @@ const ATTEMPTS_TOLD: u32 = 3;
 #[must_use]
 pub fn pause(now: &Situation<'_>, master: &DataPod, memory: &Memory) -> Option<String> {
     let last = memory
+        .outcomes
         .accepted_move
         .as_ref()
         .filter(|last| Some(last.from) == master.address())?;
-    let passed = Memory::lasted(Some(last.at), now.seen.at);
+    let passed = lasted(Some(last.at), now.seen.at);
     if passed >= backoff::pause((FAILOVER_PAUSE, backoff::LONGEST), last.attempts, 0) {
         return None;
     }
@@ -53,11 +54,17 @@ pub fn hand_over(
     now: &Situation<'_>,
     master: &DataPod,
     to: Option<SocketAddr>,
-    memory: &Memory,
+    outcomes: &Outcomes,
     why: &str,
 ) -> Result<Step, String> {
     let to = divergence::target(now, to)?;
-    request(now, (&master.facts.name, master.address()), to, memory, why)
+    request(
+        now,
+        (&master.facts.name, master.address()),
+        to,
+        outcomes,
+        why,
+    )
 }
 
 /// The same for a master of this name and address, whose pod may be gone.
@@ -65,11 +72,11 @@ pub(in crate::controller::plan) fn request(
     now: &Situation<'_>,
     (name, address): (&str, Option<SocketAddr>),
     to: Option<SocketAddr>,
-    memory: &Memory,
+    outcomes: &Outcomes,
     why: &str,
 ) -> Result<Step, String> {
-    let asked = Memory::lasted(memory.failover_asked, now.seen.at);
-    if now.is_failing_over() || (memory.failover_asked.is_some() && asked < FAILOVER_PAUSE) {
+    let asked = lasted(outcomes.failover_asked, now.seen.at);
+    if now.is_failing_over() || (outcomes.failover_asked.is_some() && asked < FAILOVER_PAUSE) {
         return Err(format!("a switchover from {name} is in progress"));
     }
     let duke = now

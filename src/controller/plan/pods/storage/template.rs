@@ -98,7 +98,7 @@ fn with_claim(wanted: &StatefulSet, present: Option<&PersistentVolumeClaim>) -> 
 /// Deletes the PVCs that never got a volume, after a change to `emptyDir`. The deletion fails if one has been bound meanwhile.
 pub(in crate::controller::plan) fn unused_claims(now: &Situation<'_>) -> Vec<Step> {
     let live = now.seen.stateful_set(&now.wanted.names);
-    let is_changed = now.wanted.lifecycle.volume_size.is_none()
+    let is_changed = now.wanted.pods.lifecycle.volume_size.is_none()
         && live.is_some_and(|it| claim(it).is_none())
         && now.may(Change::RollingUpdate);
     let claims = now.seen.claims.values();
@@ -129,7 +129,7 @@ pub(in crate::controller::plan) fn target_class(
     now: &Situation<'_>,
     is_interim: bool,
 ) -> Option<String> {
-    let wanted = now.wanted.lifecycle.volume_class.as_ref();
+    let wanted = now.wanted.pods.lifecycle.volume_class.as_ref();
     let live = now.seen.stateful_set(&now.wanted.names);
     let is_changed = if live.is_none_or(|live| class(live) == wanted) {
         // The spec may have changed between the StatefulSet's deletion and its creation.

@@ -150,7 +150,7 @@ impl World {
                 json!({ "totalBytes": total, "availableBytes": total.saturating_sub(load.files) });
             let page = json!({ "incidents": Vec::from_iter(incident), "disk": disk });
             let page = serde_json::from_value(page).unwrap();
-            let incidents = &mut self.scene.memory.incidents;
+            let incidents = &mut self.scene.memory.observations.incidents;
             incidents.record(seen_pod, Some(page), seen.at);
         }
     }

@@ -291,7 +291,7 @@ fn a_pod_whose_resize_is_refused_is_replaced() {
         message: Some("no such subresource".to_owned()),
         is_foreign: false,
     };
-    model.scene.memory.refusals.insert(target, refusal);
+    model.scene.memory.outcomes.refusals.insert(target, refusal);
     assert_settles(&mut model, "DeletePod 2, ResizePod 1, ResizePod 0", READY);
 }
 
@@ -398,7 +398,7 @@ fn a_group_that_would_lose_data_does_not_hibernate() {
 
 fn failed_master() -> Scene {
     let mut scene = Scene::settled(3, 3);
-    scene.wanted.lifecycle.automatic_failover = false;
+    scene.wanted.pods.lifecycle.automatic_failover = false;
     scene.data(0, blank());
     scene.data(1, orphan(0, 100));
     scene.data(2, orphan(0, 90));

@@ -31,7 +31,7 @@ use crate::{
             Halt, Kept, Plan, Render, RenderInput, RenderSlices,
             config::config_file,
             halt,
-            input::{Requirements, mode::workloads, view::Situation},
+            input::{mode::workloads, view::Situation},
             master::roles::Endpoints,
             step::{Action, ApiRequest, ServerCommand},
             tests::{
@@ -182,7 +182,7 @@ impl World {
         if let Ok(resolved) = &resolved {
             let bytes = |size: Option<&String>| quantity::bytes(&Quantity(size?.clone()));
             let size = bytes(resolved.lifecycle.volume_size.as_ref());
-            let is_changed = size != bytes(self.scene.wanted.lifecycle.volume_size.as_ref());
+            let is_changed = size != bytes(self.scene.wanted.pods.lifecycle.volume_size.as_ref());
             if (is_changed && size < bytes(self.status().volume_size.as_ref()))
                 || (self.had_volumes && size.is_none())
             {
@@ -204,7 +204,10 @@ impl World {
         let Scene { seen, memory, .. } = &mut self.scene;
         for pod in &seen.data {
             let page = serde_json::from_value(page.clone()).unwrap();
-            memory.incidents.record(pod, Some(page), seen.at);
+            memory
+                .observations
+                .incidents
+                .record(pod, Some(page), seen.at);
         }
     }
 
@@ -296,6 +299,7 @@ impl World {
                 .collect();
             self.scene
                 .memory
+                .outcomes
                 .refusals
                 .retain(|target, _| asked.contains(target));
             for step in plan.steps {
@@ -339,12 +343,10 @@ impl World {
                     seen,
                     memory,
                 } = &mut self.scene;
-                *wanted = Requirements {
-                    backup: None,
-                    external: Vec::new(),
-                    follow: follow::Request::default(),
-                    ..desired_state::wanted(&desired.pipeline, &desired.resolved, &live, None)
-                };
+                *wanted = desired_state::wanted(&desired.pipeline, &desired.resolved, &live, None);
+                wanted.backup = None;
+                wanted.discovery.external.clear();
+                wanted.master.follow = follow::Request::default();
                 self.fleet.complete(&mut wanted.maintenance, &stored);
                 plan(wanted, seen, desired, memory)
             }
@@ -399,7 +401,7 @@ impl World {
 
     /// Fails if the action costs a healthy pod whose successor cannot run, for a reason that the operator could know.
     fn check(&self, action: &Action) -> Result<(), String> {
-        if self.scene.wanted.lifecycle.hibernated {
+        if self.scene.wanted.pods.lifecycle.hibernated {
             return Ok(());
         }
         let cluster = &self.cluster;
@@ -453,6 +455,7 @@ impl World {
                 let before = self
                     .scene
                     .memory
+                    .outcomes
                     .refusals
                     .remove(&target)
                     .filter(|it| it.content == content);
@@ -463,7 +466,7 @@ impl World {
                     message: Some(message),
                     is_foreign: false,
                 };
-                self.scene.memory.refusals.insert(target, refusal);
+                self.scene.memory.outcomes.refusals.insert(target, refusal);
             }
         } else if let Action::Api(ApiRequest::DeletePod { name, .. }) = action {
             self.cluster.remove(&name);
@@ -486,6 +489,7 @@ impl World {
                 let attempt = Attempt { value, refusal };
                 self.scene
                     .memory
+                    .outcomes
                     .attempts
                     .insert(Setting { run_id, directive }, attempt);
                 if is_unknown {
@@ -514,7 +518,10 @@ impl World {
                 ..StatefulSetStatus::default()
             });
         }
-        self.scene.memory.note_written(object.id(), object.hash());
+        self.scene
+            .memory
+            .objects
+            .note_written(object.id(), object.hash());
         self.scene.seen.live.insert(object.id(), object);
     }
 
@@ -581,6 +588,7 @@ impl World {
                 let verdict = self.dry_run(trial);
                 self.scene
                     .memory
+                    .pods
                     .admissions
                     .record(&trial.key, verdict, self.scene.seen.at);
             }

@@ -34,15 +34,15 @@ fn link(restores_when_empty: bool) -> BackupLink {
 /// Points the restore pod at a store, as resolving the spec would.
 fn read_from(scene: &mut Scene, name: &str, purpose: Option<OwnStore>, status: &Value) {
     set_origin(scene, Origin::Restore(store(name), Target::LatestBackup));
-    scene.wanted.follow.own_store = purpose;
+    scene.wanted.master.follow.own_store = purpose;
     mover_reports(scene, status);
     scene.seen.movers[0].store = Some(name.to_owned());
 }
 
 fn new_group(purpose: OwnStore, status: &Value) -> Scene {
     let mut scene = Scene::fresh(3, 3);
-    scene.wanted.follow.backup = Some(link(purpose == OwnStore::Restore));
-    scene.wanted.follow.has_bootstrap = purpose == OwnStore::Check;
+    scene.wanted.master.follow.backup = Some(link(purpose == OwnStore::Restore));
+    scene.wanted.master.follow.has_bootstrap = purpose == OwnStore::Check;
     read_from(&mut scene, "own", Some(purpose), status);
     scene
 }
@@ -83,7 +83,15 @@ fn a_new_group_restores_starts_empty_or_waits_according_to_its_store() {
 
 /// Writes the StatefulSet of a group that may grow, and returns its memory limit in GiB.
 fn write_limit(scene: &mut Scene) -> u64 {
-    let size = Selection::of(&scene.wanted, &scene.seen, &mut scene.memory).size;
+    let state = &mut scene.memory;
+    let size = Selection::of(
+        &scene.wanted,
+        &scene.seen,
+        &mut state.config,
+        &mut state.pods,
+        &state.observations,
+    )
+    .size;
     let mut set = StatefulSet::default();
     set.metadata.name = Some(scene.wanted.names.data());
     for object in size::apply(size, vec![set.into()]) {
@@ -100,7 +108,7 @@ fn a_new_group_keeps_its_memory_bound_only_if_it_restores_data() {
         scene.seen.data.clear();
         scene.wanted.maintenance.spec =
             serde_json::from_value(json!({ "growTo": { "memory": "8Gi" } })).unwrap();
-        scene.wanted.sizing = Some(Request {
+        scene.wanted.config.sizing = Some(Request {
             limit: Some(1 << 30),
             ..Request::default()
         });
@@ -110,7 +118,10 @@ fn a_new_group_keeps_its_memory_bound_only_if_it_restores_data() {
         if stage == Stage::Following {
             assert_eq!(write_limit(&mut scene), 8);
         }
-        (scene.wanted.follow.origin, scene.wanted.follow.own_store) = (None, None);
+        (
+            scene.wanted.master.follow.origin,
+            scene.wanted.master.follow.own_store,
+        ) = (None, None);
         assert_eq!(write_limit(&mut scene), expected);
     }
 }
@@ -120,7 +131,7 @@ fn data_on_the_volumes_is_served_without_waiting_for_the_store() {
     let mut scene = new_group(OwnStore::Restore, &failure("StoreUnavailable"));
     scene.data(1, loaded(5));
     assert_eq!(next_stage(&mut scene), Stage::Promoted);
-    scene.wanted.follow.origin = None;
+    scene.wanted.master.follow.origin = None;
     assert_eq!(only("Promote", pass(&mut scene)), ["Promote 10.0.0.2"]);
 }
 
@@ -130,9 +141,10 @@ fn group_with_data(report: NodeReport, lineage: &str) -> Scene {
     scene.data(1, report);
     scene.pod(1).lineage = Lineage::read(lineage).map_or(Answer::NotAsked, Answer::Given);
     assert_eq!(next_stage(&mut scene), Stage::Promoted);
-    scene.wanted.follow.origin = None;
+    scene.wanted.master.follow.origin = None;
     scene
         .wanted
+        .master
         .follow
         .backup
         .as_mut()
@@ -174,7 +186,7 @@ fn the_data_on_the_volumes_is_recorded_with_the_bootstrap() {
 fn a_group_without_restore_when_empty_records_retained_data_but_no_empty_start() {
     for (has_data, expected) in [(true, Some("c:90")), (false, None)] {
         let mut scene = Scene::fresh(3, 3);
-        scene.wanted.follow.backup = Some(link(false));
+        scene.wanted.master.follow.backup = Some(link(false));
         if has_data {
             scene.data(1, restarted("c", 90, 5));
         }
@@ -186,7 +198,7 @@ fn a_group_without_restore_when_empty_records_retained_data_but_no_empty_start()
 }
 
 fn recorded_history(scene: &mut Scene) -> Option<String> {
-    scene.wanted.follow.backup = Some(link(false));
+    scene.wanted.master.follow.backup = Some(link(false));
     pass(scene);
     scene.seen.status.restore.clone()?.history
 }
@@ -292,7 +304,7 @@ fn an_unreadable_store_or_an_older_state_of_the_same_store_holds_a_bootstrap() {
 /// A group whose data pods were all recreated empty, after it has stopped its Dukes to restore itself.
 fn emptied_group(status: &Value) -> Scene {
     let mut scene = Scene::settled(3, 3);
-    scene.wanted.follow.backup = Some(link(true));
+    scene.wanted.master.follow.backup = Some(link(true));
     scene.dukes_forget();
     for ordinal in 0..3 {
         let pod = &mut scene.pod(ordinal).facts;
@@ -336,7 +348,10 @@ fn a_group_that_lost_all_pods_restores_itself_and_reports_what_may_be_missing() 
 fn a_group_that_lost_all_pods_and_finds_no_backup_reports_the_loss() {
     let mut scene = emptied_group(&failure("BackupNotFound"));
     assert_eq!(next_stage(&mut scene), Stage::Promoted);
-    (scene.wanted.follow.origin, scene.wanted.follow.own_store) = (None, None);
+    (
+        scene.wanted.master.follow.origin,
+        scene.wanted.master.follow.own_store,
+    ) = (None, None);
     assert_eq!(only("Promote", pass(&mut scene)).len(), 1);
     assert_eq!(
         condition::holds(&scene.seen.status.conditions, ConditionType::DataLost),

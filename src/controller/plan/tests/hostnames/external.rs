@@ -24,7 +24,7 @@ fn assign(scene: &mut Scene, ordinal: u16, address: Option<&str>) {
     });
     let object = Object::from(Service::decode_value(&service).unwrap());
     scene.seen.live.insert(object.id(), object);
-    scene.wanted.external.push(name);
+    scene.wanted.discovery.external.push(name);
 }
 
 fn address(ordinal: u16) -> String {
@@ -38,7 +38,7 @@ fn exposing() -> Scene {
     let own = json!({ "metadata": { "name": "pipeline-tea", "creationTimestamp": created } });
     let own = Object::from(Service::decode_value(&own).unwrap());
     scene.seen.live.insert(own.id(), own);
-    scene.wanted.hostnames = Some(Request {
+    scene.wanted.discovery.hostnames = Some(Request {
         domain: "n.svc".to_owned(),
         has_own_certificate: true,
         has_pod_services: false,
@@ -93,10 +93,10 @@ fn an_address_stays_until_it_is_replaced_or_the_spec_withdraws_it() {
     assign(&mut scene, 0, Some("192.0.2.9"));
     assert_eq!(set(&mut scene), [format!("{HOSTNAME} 192.0.2.9")]);
 
-    scene.wanted.external.clear();
+    scene.wanted.discovery.external.clear();
     let mut scene = asking(scene, 60);
     assert_eq!(set(&mut scene), [format!("{HOSTNAME} pod-tea-0.n.svc")]);
-    scene.wanted.hostnames = None;
+    scene.wanted.discovery.hostnames = None;
     assert!(set(&mut scene).contains(&format!("{ENDPOINT_TYPE} ip")));
 }
 
@@ -134,7 +134,7 @@ fn a_new_address_is_announced_after_its_delay() {
         let mut scene = exposing();
         // The shard and its other Services are old.
         after(&mut scene, 1000);
-        scene.wanted.external_delay = configured.map(SignedDuration::from_secs);
+        scene.wanted.discovery.external_delay = configured.map(SignedDuration::from_secs);
         assign(&mut scene, 2, Some(address));
         for step in [seconds - 1, 1] {
             assert_eq!(set(&mut scene), [""; 0]);
@@ -173,7 +173,7 @@ fn the_default_delay_applies_only_where_clients_have_other_addresses() {
     let mut scene = exposing();
     after(&mut scene, 1000);
     assign(&mut scene, 2, Some("a.example"));
-    (scene.wanted.shard, scene.wanted.hostnames) = (None, None);
+    (scene.wanted.shard, scene.wanted.discovery.hostnames) = (None, None);
     assert_eq!(scene.said(ConditionType::Exposed).0, "AsWanted");
 }
 
@@ -184,14 +184,14 @@ fn an_added_pod_waits_for_the_delay_until_the_spec_lowers_it() {
     assign(&mut scene, 3, Some("a.example"));
     after(&mut scene, 10);
     assert_eq!(decide(&mut scene).limit(4), 3);
-    scene.wanted.external_delay = Some(SignedDuration::ZERO);
+    scene.wanted.discovery.external_delay = Some(SignedDuration::ZERO);
     assert_eq!(decide(&mut scene).limit(4), 4);
 }
 
 #[test]
 fn a_delay_withdraws_no_announced_address() {
     let mut scene = exposed();
-    scene.wanted.external_delay = Some(SignedDuration::from_hours(1));
+    scene.wanted.discovery.external_delay = Some(SignedDuration::from_hours(1));
     let record = scene.seen.status.discovery.take();
     assert_eq!(scene.said(ConditionType::Exposed).0, "AsWanted");
     // Without the status, only the file has a silent server's address.

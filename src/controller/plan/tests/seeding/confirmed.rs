@@ -34,7 +34,7 @@ fn where_writes_were_confirmed_enough_have_to_be_left_that_confirmed_them() {
         (AckedDurable, &log, None),
     ] {
         let mut scene = forgotten(said.clone());
-        scene.wanted.durability = durability;
+        scene.wanted.master.durability = durability;
         assert_eq!(
             after_patience(&mut scene, chosen),
             Ok(()),
@@ -48,7 +48,7 @@ fn a_process_that_was_never_seen_is_no_witness() {
     let mut next = orphan(0, 80);
     next.run_id = "next".to_owned();
     let mut scene = forgotten([blank(), next, orphan(0, 95)]);
-    scene.wanted.durability = Durability::Acked;
+    scene.wanted.master.durability = Durability::Acked;
     assert_eq!(after_patience(&mut scene, None), Ok(()));
 }
 
@@ -60,7 +60,7 @@ fn a_process_whose_link_was_up_is_no_witness_before_it_has_caught_up() {
         (None, None),
     ] {
         let mut scene = forgotten([blank(), orphan(0, 80), orphan(0, 95)]);
-        scene.wanted.durability = Durability::Acked;
+        scene.wanted.master.durability = Durability::Acked;
         scene.seen.status.data_nodes[1].caught_up = caught_up.map(str::to_owned);
         assert_eq!(after_patience(&mut scene, chosen), Ok(()), "{caught_up:?}");
     }
@@ -69,7 +69,7 @@ fn a_process_whose_link_was_up_is_no_witness_before_it_has_caught_up() {
 #[test]
 fn a_process_is_recorded_as_caught_up_on_the_word_of_a_duke_that_knows_the_master() {
     let mut scene = Scene::settled(3, 3);
-    scene.wanted.durability = Durability::Acked;
+    scene.wanted.master.durability = Durability::Acked;
     let at_rest = scene.plan().requeue;
     scene.seen.status.data_nodes[1].caught_up = Some("crashed".to_owned());
     for duke in 0..3 {
@@ -96,9 +96,9 @@ fn a_process_is_recorded_as_caught_up_on_the_word_of_a_duke_that_knows_the_maste
 /// A group of which the Dukes say that too few are left that confirmed writes; its last master is back with its log.
 fn back_with_its_log(durability: Durability, appendfsync: &str) -> Scene {
     let mut scene = Scene::settled(3, 3);
-    scene.wanted.durability = durability;
+    scene.wanted.master.durability = durability;
     let live = ("appendfsync".to_owned(), appendfsync.to_owned());
-    scene.wanted.live.extend([live]);
+    scene.wanted.config.live.extend([live]);
     let said = [restarted("log", 1, 7), orphan(0, 80), blank()];
     for (ordinal, report) in (0..).zip(said) {
         scene.data(ordinal, report);
@@ -143,7 +143,7 @@ fn a_log_of_all_confirmed_writes_goes_on_while_the_dukes_remember_whose_it_is() 
 #[test]
 fn a_class_that_is_raised_in_an_outage_says_nothing_of_the_writes_before() {
     let mut healthy = Scene::settled(3, 3);
-    healthy.wanted.durability = Durability::Acked;
+    healthy.wanted.master.durability = Durability::Acked;
     let mut scene = back_with_its_log(Durability::AckedDurable, "always");
     scene.seen.status.durability = healthy.plan().status.durability;
     assert_eq!(after_patience(&mut scene, None), Ok(()));
@@ -153,7 +153,7 @@ fn a_class_that_is_raised_in_an_outage_says_nothing_of_the_writes_before() {
 fn a_log_that_was_synced_once_a_second_is_not_made_complete_by_a_later_spec() {
     for (then, chosen) in [("everysec", None), ("always", Some(0))] {
         let (mut healthy, mut report) = (Scene::settled(3, 3), master(100));
-        healthy.wanted.durability = Durability::AckedDurable;
+        healthy.wanted.master.durability = Durability::AckedDurable;
         report
             .config
             .insert("appendfsync".to_owned(), then.to_owned());
@@ -276,7 +276,7 @@ fn pods_that_were_stopped_in_good_order_have_all_that_they_confirmed() {
         (blank(), "master log a=95 intact", None),
     ] {
         let mut scene = forgotten([first.0.clone(), second, blank()]);
-        scene.wanted.durability = Durability::Acked;
+        scene.wanted.master.durability = Durability::Acked;
         scene.pod(0).lineage = noted(first.1);
         scene.pod(1).lineage = noted(note);
         assert_eq!(after_patience(&mut scene, chosen), Ok(()), "{note}");
@@ -286,7 +286,7 @@ fn pods_that_were_stopped_in_good_order_have_all_that_they_confirmed() {
 #[test]
 fn a_copy_of_a_volume_that_was_stopped_in_good_order_has_confirmed_nothing() {
     let mut scene = forgotten([snapshot("a", 90), snapshot("a", 95), blank()]);
-    scene.wanted.durability = Durability::Acked;
+    scene.wanted.master.durability = Durability::Acked;
     scene.pod(0).lineage = noted("replica snapshots a=90 intact");
     scene.pod(1).lineage = noted("master snapshots a=95 intact");
     scene.pod(0).facts.uid = "another".to_owned();
@@ -296,7 +296,7 @@ fn a_copy_of_a_volume_that_was_stopped_in_good_order_has_confirmed_nothing() {
 #[test]
 fn the_log_of_a_master_that_crashed_does_not_go_on_by_what_its_replicas_have_saved() {
     let mut scene = forgotten(["x", "y", "z"].map(|stream| restarted(stream, 1, 7)));
-    scene.wanted.durability = Durability::Acked;
+    scene.wanted.master.durability = Durability::Acked;
     scene.pod(0).lineage = noted("master log a:90");
     scene.pod(1).lineage = noted("replica log a=150 intact");
     scene.pod(2).lineage = noted("replica log a=150 intact");

@@ -169,9 +169,9 @@ impl Disaster {
     /// What the operator sees of it.
     fn scene(&self) -> Scene {
         let mut scene = Scene::settled(self.pods.len().try_into().unwrap(), 3);
-        scene.wanted.durability = self.durability;
+        scene.wanted.master.durability = self.durability;
         let log = self.log.map(|it| ("appendfsync".to_owned(), it.to_owned()));
-        scene.wanted.live.extend(log);
+        scene.wanted.config.live.extend(log);
         if self.master == 1 && self.is_recorded {
             let status = &mut scene.seen.status;
             status.last_master = Some(last_master(1));

@@ -14,7 +14,7 @@ use crate::{
 
 /// Gives the first three pods PVCs, and servers that have loaded an AOF with these lineage files.
 fn load_aofs(scene: &mut Scene, is_inherited: bool, notes: [&str; 3]) {
-    scene.wanted.lifecycle.volume_size = Some("1Gi".to_owned());
+    scene.wanted.pods.lifecycle.volume_size = Some("1Gi".to_owned());
     for (ordinal, note) in (0..).zip(notes) {
         claim(scene, ordinal, &format!("volume-{ordinal}"), is_inherited);
         scene
@@ -50,7 +50,7 @@ fn aofs_alone_bring_a_group_back_after_all_servers_were_killed() {
     for do_dukes_remember in [false, true] {
         for replica in ["replica log lineage:90", "replica snapshots older"] {
             let mut scene = Scene::settled(3, 3);
-            scene.wanted.durability = Durability::Bounded;
+            scene.wanted.master.durability = Durability::Bounded;
             load_aofs(
                 &mut scene,
                 false,
@@ -100,7 +100,7 @@ fn aofs_alone_bring_a_recreated_group_back_at_any_size() {
     ] {
         for size in 1..=3 {
             let mut scene = Scene::fresh(3, 3);
-            (scene.wanted.data, scene.wanted.durability) = (size, Durability::Bounded);
+            (scene.wanted.data, scene.wanted.master.durability) = (size, Durability::Bounded);
             load_aofs(&mut scene, true, notes);
             assert_starts_from(&mut scene, "pipeline-tea-2");
         }

@@ -188,9 +188,10 @@ fn one_pod_accepts_its_loss_only_with_an_explicit_empty_dir_or_as_a_cache() {
             scene.seen.dukes.clear();
             scene.live(1, "r1", 0);
             let wanted = &mut scene.wanted;
-            wanted.one_pod = Some(OnePod::of(&Pipeline::decode_value(&pipeline).unwrap()));
-            wanted.lifecycle.volume_size = storage["size"].as_str().map(str::to_owned);
+            wanted.pods.one_pod = Some(OnePod::of(&Pipeline::decode_value(&pipeline).unwrap()));
+            wanted.pods.lifecycle.volume_size = storage["size"].as_str().map(str::to_owned);
             wanted
+                .config
                 .live
                 .insert("maxmemory-policy".to_owned(), policy.to_owned());
             assert_eq!(

@@ -59,7 +59,7 @@ fn pods_are_labelled_once_every_server_announces_every_hostname() {
     ] {
         let mut scene = alone();
         serve_all(&mut scene, &CLUSTER);
-        scene.wanted.hostnames = Some(Request {
+        scene.wanted.discovery.hostnames = Some(Request {
             domain: "n.svc".to_owned(),
             has_own_certificate: false,
             has_pod_services: true,
@@ -135,7 +135,10 @@ fn the_master_is_bridged_into_its_service_only_once_it_is_labelled() {
 #[test]
 fn hibernation_is_refused_while_an_unlabelled_master_cannot_save() {
     let mut scene = alone();
-    (scene.wanted.lifecycle.hibernated, scene.wanted.persists) = (true, true);
+    (
+        scene.wanted.pods.lifecycle.hibernated,
+        scene.wanted.pods.persists,
+    ) = (true, true);
     for pod in &mut scene.seen.data {
         pod.facts.claim = Some(format!("data-{}", pod.facts.name));
     }

@@ -41,7 +41,7 @@ fn rotating(updated: u16) -> Scene {
     let live = Object::from(login("old").secret(&resolved, "app", None, &Published::default()));
     scene.seen.live.insert(live.id(), live);
     want(&mut scene, "reader", Some(&new), Some(&new));
-    scene.wanted.bindings.logins = [("app".to_owned(), Some(login("new")))].into();
+    scene.wanted.credentials.bindings.logins = [("app".to_owned(), Some(login("new")))].into();
     for ordinal in 0..updated {
         knows(&mut scene, ordinal, &[("reader", &new)]);
     }
@@ -128,6 +128,7 @@ fn a_published_password_needs_no_further_evidence() {
     for desired in [Some(login("old")), None] {
         scene
             .wanted
+            .credentials
             .bindings
             .logins
             .insert("app".to_owned(), desired);

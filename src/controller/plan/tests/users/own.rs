@@ -71,7 +71,7 @@ fn settled() -> Scene {
     let mut scene = Scene::settled(3, 3);
     let passwords = Passwords::complete(Known::default(), &[1; RANDOM_BYTES]);
     all_know(&mut scene, &passwords);
-    scene.wanted.passwords.in_force = passwords;
+    scene.wanted.credentials.passwords.in_force = passwords;
     scene
 }
 
@@ -82,12 +82,14 @@ fn read(scene: &Scene) -> Rotation {
 /// Writes the Secret as it is to be next; nobody has read it yet. Returns what was in force before.
 fn go_on(scene: &mut Scene) -> Passwords {
     let next = read(scene).next().unwrap();
-    let next = scene
-        .wanted
-        .passwords
-        .in_force
-        .at(&next, &[2; RANDOM_BYTES], scene.seen.time);
-    std::mem::replace(&mut scene.wanted.passwords.in_force, next)
+    let next =
+        scene
+            .wanted
+            .credentials
+            .passwords
+            .in_force
+            .at(&next, &[2; RANDOM_BYTES], scene.seen.time);
+    std::mem::replace(&mut scene.wanted.credentials.passwords.in_force, next)
 }
 
 fn order(scene: &mut Scene, value: &str) {
@@ -99,11 +101,11 @@ fn switched() -> (Scene, Passwords) {
     let mut scene = settled();
     order(&mut scene, "today");
     go_on(&mut scene);
-    let both = scene.wanted.passwords.in_force.clone();
+    let both = scene.wanted.credentials.passwords.in_force.clone();
     all_know(&mut scene, &both);
     let before = go_on(&mut scene);
     assert_eq!(
-        scene.wanted.passwords.in_force.rotation().stage,
+        scene.wanted.credentials.passwords.in_force.rotation().stage,
         Stage::Switched
     );
     (scene, before)
@@ -124,7 +126,7 @@ fn a_change_goes_on_when_everybody_goes_by_the_secret_and_ends_with_an_answer() 
         (Stage::Spreading, Rotation::Next(NextStage::Switched)),
         (Stage::Switched, Rotation::Next(NextStage::Dropping)),
     ] {
-        let change = scene.wanted.passwords.in_force.rotation();
+        let change = scene.wanted.credentials.passwords.in_force.rotation();
         assert_eq!((change.stage, read(&scene)), (stage, next));
         go_on(&mut scene);
         let Rotation::Waiting(Reason::NotYet, why) = read(&scene) else {
@@ -143,7 +145,7 @@ fn a_change_goes_on_when_everybody_goes_by_the_secret_and_ends_with_an_answer() 
             (3, 6),
             "{steps:?}"
         );
-        let passwords = scene.wanted.passwords.in_force.clone();
+        let passwords = scene.wanted.credentials.passwords.in_force.clone();
         all_know(&mut scene, &passwords);
         scene.seen.time += SignedDuration::from_mins(2);
         assert_eq!(scene.steps(), [""; 0]);
@@ -247,7 +249,7 @@ fn whoever_has_not_changed_over_keeps_the_old_passwords_in_force() {
         ("Duke old", restart, "the Duke duke-tea-2"),
     ] {
         let (mut scene, before) = switched();
-        let passwords = scene.wanted.passwords.in_force.clone();
+        let passwords = scene.wanted.credentials.passwords.in_force.clone();
         all_know(&mut scene, &passwords);
         assert_eq!(read(&scene), Rotation::Next(NextStage::Dropping));
         hold_up(&mut scene, way, &before);
@@ -264,7 +266,7 @@ fn whoever_has_not_changed_over_keeps_the_old_passwords_in_force() {
 #[test]
 fn pods_that_are_gone_or_have_not_come_yet_hold_nothing_up() {
     let (mut scene, before) = switched();
-    let passwords = scene.wanted.passwords.in_force.clone();
+    let passwords = scene.wanted.credentials.passwords.in_force.clone();
     all_know(&mut scene, &passwords);
     scene.mute_data(2);
     scene.pod(2).facts.phase = Phase::Over;
@@ -294,11 +296,11 @@ fn an_order_is_refused_with_the_spec_and_a_change_that_has_begun_rests() {
 #[test]
 fn an_edited_secret_is_put_back_before_a_change_goes_on() {
     let (mut scene, _) = switched();
-    let passwords = scene.wanted.passwords.in_force.clone();
+    let passwords = scene.wanted.credentials.passwords.in_force.clone();
     all_know(&mut scene, &passwords);
-    scene.wanted.passwords.changed = vec!["duke"];
+    scene.wanted.credentials.passwords.changed = vec!["duke"];
     assert!(matches!(read(&scene), Rotation::Waiting(Reason::NotYet, _)));
-    scene.wanted.passwords.is_known = false;
+    scene.wanted.credentials.passwords.is_known = false;
     assert_eq!(
         read(&scene),
         Rotation::None,

@@ -17,7 +17,7 @@ fn a_new_group_starts_with_limits_on_clients() {
     let mut scene = Scene::fresh(3, 3);
     scene.seen.data.clear();
     request(&mut scene).limit = Some(128 * MIB);
-    let text = sizing(&mut scene).applied_to(scene.wanted).file.text;
+    let text = sizing(&mut scene).applied_to(scene.wanted).config.file.text;
     for line in [
         "maxmemory-clients 15728640",
         "client-output-buffer-limit normal 15728640 0 0",
@@ -77,13 +77,13 @@ fn the_spec_overrides_or_disables_the_limits_on_clients() {
         let mut scene = limited();
         change(request(&mut scene));
         assert_eq!(scene.said(ConditionType::MemorySafe).0, "AsWanted");
-        let live = sizing(&mut scene).applied_to(scene.wanted).live;
+        let live = sizing(&mut scene).applied_to(scene.wanted).config.live;
         assert_eq!(live.into_keys().collect::<Vec<_>>(), ["maxmemory"]);
     }
     let mut scene = limited();
     let all = "normal 0 0 0 pubsub 1 1 1 replica 268435456 67108864 60";
-    scene.wanted.live.insert(BUFFERS.into(), all.into());
-    let live = sizing(&mut scene).applied_to(scene.wanted).live;
+    scene.wanted.config.live.insert(BUFFERS.into(), all.into());
+    let live = sizing(&mut scene).applied_to(scene.wanted).config.live;
     assert_eq!(live[BUFFERS], "normal 127926272 0 0 pubsub 1 1 1");
 }
 
@@ -153,7 +153,11 @@ fn a_disk_without_room_for_a_second_copy_raises_a_warning() {
         let disk = json!({ "availableBytes": available * MIB, "totalBytes": total * MIB });
         let page = serde_json::from_value(json!({ "incidents": [], "disk": disk })).unwrap();
         let (pod, at) = (scene.pod(1).clone(), scene.seen.at);
-        scene.memory.incidents.record(&pod, Some(page), at);
+        scene
+            .memory
+            .observations
+            .incidents
+            .record(&pod, Some(page), at);
         let (reason, _, phase) = scene.said(ConditionType::ResourcesAvailable);
         assert_eq!(
             (&*reason, phase),

@@ -5,7 +5,7 @@ use std::cmp::Ordering;
 use super::{Choice, wait_for_more, with_choices};
 use crate::{
     controller::{
-        memory::Memory,
+        memory::MasterState,
         observe::DataPod,
         plan::{
             input::view::Situation,
@@ -22,7 +22,7 @@ use crate::{
 /// Of those that are master already the one that stays.
 pub(super) fn choose<'a>(
     now: &Situation<'a>,
-    memory: &Memory,
+    state: &MasterState,
     candidates: &[Candidate<'a>],
 ) -> Choice<'a> {
     let masters: Vec<&Candidate<'a>> = candidates
@@ -71,10 +71,10 @@ pub(super) fn choose<'a>(
         return Choice::Undecided(with_choices(&why, candidates));
     }
     if chosen.is_deposed(now) {
-        return deposed(now, memory, candidates, chosen);
+        return deposed(now, state, candidates, chosen);
     }
     let is_doubted = confirmed::is_outnumbered(now, most) && !is_being_seeded(now, chosen);
-    if is_doubted && let Some(doubt) = outnumbered(now, memory, candidates, chosen) {
+    if is_doubted && let Some(doubt) = outnumbered(now, state, candidates, chosen) {
         return doubt;
     }
     Choice::Take {
@@ -87,11 +87,11 @@ pub(super) fn choose<'a>(
 /// What keeps a master from staying beside which a majority may have confirmed writes, in a reign that the status has not heard of.
 fn outnumbered<'a>(
     now: &Situation<'a>,
-    memory: &Memory,
+    state: &MasterState,
     candidates: &[Candidate<'a>],
     chosen: &Candidate<'a>,
 ) -> Option<Choice<'a>> {
-    wait_for_more(now, memory, candidates, None).or_else(|| {
+    wait_for_more(now, state, candidates, None).or_else(|| {
         let recorded = &now.seen.status.histories;
         let is_recorded = recorded.contains(&chosen.report.history.id);
         // It may have got its role by an order that came late, while the group went on without it.
@@ -120,12 +120,12 @@ fn other_streams<'c, 'a>(
 /// A master that was replaced and has not heard of it lacks what its successor took: it stays only if nothing of that is left.
 fn deposed<'a>(
     now: &Situation<'a>,
-    memory: &Memory,
+    state: &MasterState,
     candidates: &[Candidate<'a>],
     chosen: &Candidate<'a>,
 ) -> Choice<'a> {
     let doubt = confirmed::doubt(now, candidates, Some(chosen));
-    if let Some(waiting) = wait_for_more(now, memory, candidates, doubt) {
+    if let Some(waiting) = wait_for_more(now, state, candidates, doubt) {
         return waiting;
     }
     let name = &chosen.pod.facts.name;

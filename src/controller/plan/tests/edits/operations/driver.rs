@@ -92,9 +92,9 @@ impl Model {
         let scene = &mut self.world.scene;
         let wanted = &mut scene.wanted;
         (wanted.data, wanted.dukes) = (resolved.data.replicas, resolved.duke.replicas.into());
-        wanted.persists = resolved.data.persists();
-        wanted.lifecycle = resolved.lifecycle.clone();
-        wanted.sizing = resolved.data.memory.map(|_| Request::of(&resolved.data));
+        wanted.pods.persists = resolved.data.persists();
+        wanted.pods.lifecycle = resolved.lifecycle.clone();
+        wanted.config.sizing = resolved.data.memory.map(|_| Request::of(&resolved.data));
         plan(
             wanted,
             &mut scene.seen,
@@ -181,6 +181,7 @@ impl Model {
                 let verdict = self.admission.clone();
                 scene
                     .memory
+                    .pods
                     .admissions
                     .record(&trial.key, verdict, scene.seen.at);
                 return;

@@ -26,7 +26,7 @@ enum Case {
 /// Each gives the operator something to do.
 const CHANGES: [fn(&mut Model); 9] = [
     |model| model.scene.pod(1).facts.role = Some("master".to_owned()),
-    |model| model.scene.wanted.live = [("hz".to_owned(), "20".to_owned())].into(),
+    |model| model.scene.wanted.config.live = [("hz".to_owned(), "20".to_owned())].into(),
     |model| model.scene.pod(2).facts.revision = "old".to_owned(),
     |model| model.spec["pipeline"]["image"] = json!("redis:7.4"),
     |model| model.spec["pipeline"]["storage"]["size"] = json!("2Gi"),
@@ -82,8 +82,8 @@ fn group(case: Case, paused: bool) -> Model {
         Case::Hibernating => model.spec["hibernated"] = json!(true),
         Case::Following | Case::InvalidStandby => {
             let origin = Origin::Standby(SourceSpec::default(), Promote::WhenFenced);
-            wanted.follow.origin = Some(Box::new(origin));
-            wanted.follow.has_standby = true;
+            wanted.master.follow.origin = Some(Box::new(origin));
+            wanted.master.follow.has_standby = true;
             seen.status.standby = Some(FollowStatus {
                 stage: FollowStage::Following,
                 ..FollowStatus::default()
@@ -100,8 +100,8 @@ fn plan(case: Case, model: &mut Model) -> Plan {
         return model.plan();
     }
     let wanted = &mut model.scene.wanted;
-    (wanted.backup, wanted.follow) = (None, Request::default());
-    (wanted.live, wanted.lifecycle) = ([].into(), Lifecycle::default());
+    (wanted.backup, wanted.master.follow) = (None, Request::default());
+    (wanted.config.live, wanted.pods.lifecycle) = ([].into(), Lifecycle::default());
     model.scene.refuse()
 }
 
@@ -137,7 +137,12 @@ fn each_mode_has_its_actions_and_conditions() {
     let mut model = group(Case::Serving, true);
     crowd_dukes(&mut model);
     model.plan();
-    let attempts = model.scene.memory.crowding.map_or(0, |it| it.attempts);
+    let attempts = model
+        .scene
+        .memory
+        .master
+        .crowding
+        .map_or(0, |it| it.attempts);
     writeln!(table, "Attempts to spread Dukes during a pause: {attempts}").unwrap();
     insta::assert_snapshot!(table);
 }

@@ -9,7 +9,15 @@ fn set_bound(scene: &mut Scene, bound: &str) {
 
 /// Writes the StatefulSet, and returns its memory limit in MiB.
 fn written_limit(scene: &mut Scene) -> u64 {
-    let size = Selection::of(&scene.wanted, &scene.seen, &mut scene.memory).size;
+    let state = &mut scene.memory;
+    let size = Selection::of(
+        &scene.wanted,
+        &scene.seen,
+        &mut state.config,
+        &mut state.pods,
+        &state.observations,
+    )
+    .size;
     let mut set = StatefulSet::default();
     set.metadata.name = Some(scene.wanted.names.data());
     let server = json!({ "name": "pipeline", "resources": { "limits": { "memory": "1Gi" } } });
@@ -27,7 +35,7 @@ fn restoring(purpose: Option<OwnStore>) -> Scene {
     let pods = std::mem::take(&mut scene.seen.data);
     read_from(&mut scene, "own", purpose, &json!({}));
     set_bound(&mut scene, "8Gi");
-    scene.wanted.sizing = Some(Request {
+    scene.wanted.config.sizing = Some(Request {
         limit: Some(1 << 30),
         ..Request::default()
     });
@@ -67,7 +75,10 @@ fn a_restore_asks_for_the_memory_of_its_backup_and_else_for_the_bound() {
             scene.seen.status.restore.get_or_insert_default().stage = Stage::Following;
             assert_eq!(written_limit(&mut scene), expected, "{status}");
             scene.seen.status.restore.get_or_insert_default().stage = Stage::Promoted;
-            (scene.wanted.follow.origin, scene.wanted.follow.own_store) = (None, None);
+            (
+                scene.wanted.master.follow.origin,
+                scene.wanted.master.follow.own_store,
+            ) = (None, None);
             assert_eq!(written_limit(&mut scene), expected, "{status}");
         }
     }
