@@ -29,10 +29,10 @@ use self::{
     desired_state::{encryption::Known, passwords::KnownPasswords},
     driver::{Reconciler, Services},
     fleet::Fleet,
-    memory::{Memory, Nodes},
     pass::pass,
     resolve::Defaults,
     snapshot::Snapshot,
+    state::{Nodes, ReconcileState},
 };
 use crate::{
     api::{FIELD_MANAGER, Pipeline},
@@ -53,7 +53,6 @@ pub(crate) mod defaults;
 pub mod desired_state;
 pub(crate) mod driver;
 pub(crate) mod fleet;
-pub mod memory;
 pub(crate) mod namespaces;
 pub mod observe;
 mod pacing;
@@ -63,6 +62,7 @@ pub mod report;
 pub(crate) mod router;
 pub(crate) mod shard_access;
 mod snapshot;
+pub mod state;
 
 #[doc(inline)]
 pub use pipeline_model::controller::resolve;
@@ -115,7 +115,7 @@ impl Error {
 /// What the passes of one Pipeline share.
 #[derive(Debug, Default)]
 struct Group {
-    memory: Mutex<Memory>,
+    state: Mutex<ReconcileState>,
     switched: Mutex<Option<Instant>>,
     passwords: Mutex<Option<KnownPasswords>>,
     certificates: Mutex<Known>,
@@ -148,8 +148,8 @@ impl Group {
         self.snapshot.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn memory(&self) -> MutexGuard<'_, Memory> {
-        self.memory.lock().unwrap_or_else(PoisonError::into_inner)
+    fn state(&self) -> MutexGuard<'_, ReconcileState> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -168,7 +168,7 @@ fn reaches(all: &[Arc<Groups>]) -> Option<bool> {
         asked.extend(
             groups
                 .values()
-                .filter_map(|it| it.memory().observations.is_in_reach),
+                .filter_map(|it| it.state().observations.is_in_reach),
         );
     }
     let (reached, missed): (Vec<bool>, Vec<bool>) = asked.into_iter().partition(|it| *it);
@@ -358,15 +358,15 @@ impl Reconciler for Context {
 
     async fn reconcile(&self, key: &NamespacedName) -> Result<Action, Error> {
         let action = Box::pin(pass(key, self)).await?;
-        group(&self.groups, key).memory().outcomes.failed_passes = 0;
+        group(&self.groups, key).state().outcomes.failed_passes = 0;
         Ok(action)
     }
 
     fn count_failure(&self, key: &NamespacedName, _: &Error) -> u32 {
         let group = group(&self.groups, key);
-        let mut memory = group.memory();
-        memory.outcomes.failed_passes = memory.outcomes.failed_passes.saturating_add(1);
-        memory.outcomes.failed_passes
+        let mut state = group.state();
+        state.outcomes.failed_passes = state.outcomes.failed_passes.saturating_add(1);
+        state.outcomes.failed_passes
     }
 
     fn note_change(&self, key: &NamespacedName) {

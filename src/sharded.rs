@@ -70,7 +70,7 @@ type Guarded = DeserializeGuard<ShardedPipeline>;
 
 /// What is kept between the reconciles of one `ShardedPipeline`. A restart may lose it.
 #[derive(Clone, Debug, Default)]
-struct Memory {
+struct ReconcileState {
     certificates: Known,
     failures: u32,
     /// The error that keeps recurring.
@@ -88,25 +88,25 @@ struct Context {
     recorder: Recorder,
     metrics: Arc<Metrics>,
     defaults: Defaults,
-    memories: Mutex<BTreeMap<NamespacedName, Memory>>,
+    memories: Mutex<BTreeMap<NamespacedName, ReconcileState>>,
     /// Shared with the Pipelines' controller, which waits for all of them after a loss of the Lease.
     reconciles: TaskTracker,
 }
 
 impl Context {
-    fn memory<T>(&self, key: &NamespacedName, with: impl FnOnce(&mut Memory) -> T) -> T {
+    fn state<T>(&self, key: &NamespacedName, with: impl FnOnce(&mut ReconcileState) -> T) -> T {
         let mut all = self.memories.lock().unwrap_or_else(PoisonError::into_inner);
         with(all.entry(key.clone()).or_default())
     }
 
     async fn policies(&self, key: &NamespacedName) -> Policies {
-        let known = self.memory(key, |memory| memory.policies.clone());
+        let known = self.state(key, |state| state.policies.clone());
         if let Some((_, policies)) = known.filter(|(at, _)| at.elapsed() < POLICIES_AGE) {
             return policies;
         }
         let listed = observe::policies(&self.client, &key.0).await;
-        self.memory(key, |memory| {
-            memory.policies = Some((Instant::now(), listed.clone()));
+        self.state(key, |state| {
+            state.policies = Some((Instant::now(), listed.clone()));
         });
         listed
     }
@@ -156,12 +156,12 @@ impl Reconciler for Context {
         if !error.is_stale() {
             warn!(sharded_pipeline = %format!("{}/{}", key.0, key.1), %error, "reconcile failed");
         }
-        self.memory(key, |memory| {
-            memory.failures = memory.failures.saturating_add(1);
-            if !error.is_stale() && memory.failures >= REPORTED_FAILURES {
-                memory.failure = Some(error.to_string());
+        self.state(key, |state| {
+            state.failures = state.failures.saturating_add(1);
+            if !error.is_stale() && state.failures >= REPORTED_FAILURES {
+                state.failure = Some(error.to_string());
             }
-            memory.failures
+            state.failures
         })
     }
 
@@ -255,18 +255,18 @@ async fn pass(
         caches, defaults, ..
     } = context;
     caches.watch_kinds_of(&parent.spec.template);
-    let mut seen = context.memory(key, |memory| {
-        let mut seen = observe::objects(parent, caches, defaults, &mut memory.certificates);
-        seen.failure.clone_from(&memory.failure);
-        seen.notes.clone_from(&memory.notes);
-        seen
+    let mut observed = context.state(key, |state| {
+        let mut observed = observe::objects(parent, caches, defaults, &mut state.certificates);
+        observed.failure.clone_from(&state.failure);
+        observed.notes.clone_from(&state.notes);
+        observed
     });
-    if !seen.has_own_policies() {
-        seen.policies = context.policies(key).await;
+    if !observed.has_own_policies() {
+        observed.policies = context.policies(key).await;
     }
-    let questions = plan::questions(&seen);
-    seen.servers = Box::pin(observe::servers(&seen, &questions, caches)).await;
-    let plan = plan::plan(&seen);
+    let questions = plan::questions(&observed);
+    observed.servers = Box::pin(observe::servers(&observed, &questions, caches)).await;
+    let plan = plan::plan(&observed);
     context
         .metrics
         .show_sharded(&key.0, &parent.name_any(), parent.spec.shards, &plan.status);
@@ -276,15 +276,15 @@ async fn pass(
         parents: &context.parents,
         recorder: &context.recorder,
         metrics: &context.metrics,
-        seen: &seen,
+        observed: &observed,
     };
-    let mut notes = seen.notes.clone();
+    let mut notes = observed.notes.clone();
     let outcome = Box::pin(executor.carry_out(&plan, &mut notes)).await;
-    context.memory(key, |memory| memory.notes = notes);
+    context.state(key, |state| state.notes = notes);
     outcome?;
     // Between two attempts to start a migration, the last error is still the news.
     if !plan.is_backing_off {
-        context.memory(key, |memory| (memory.failures, memory.failure) = (0, None));
+        context.state(key, |state| (state.failures, state.failure) = (0, None));
     }
     Ok(plan.requeue)
 }

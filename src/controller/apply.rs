@@ -18,8 +18,8 @@ use kube::Client;
 use tracing::{debug, debug_span, field::Empty, info, warn};
 
 use super::{
-    memory::Memory,
     plan::step::{Action, ApiRequest, DukeCommand, ServerCommand, Step},
+    state::ReconcileState,
 };
 use crate::{
     api::label::ROLE_MASTER,
@@ -75,13 +75,13 @@ enum Reply {
 }
 
 impl Reply {
-    fn record(self, step: &Step, memory: &mut Memory, at: Instant) {
+    fn record(self, step: &Step, state: &mut ReconcileState, at: Instant) {
         match (self, step.action.object()) {
             (Self::Rewritten(fields), Some(object)) => {
-                memory.objects.baselines.note_response(object.id(), fields);
+                state.objects.baselines.note_response(object.id(), fields);
             }
             (Self::Rewritten(_), None) => {}
-            (Self::Admission(key, verdict), _) => memory.pods.admissions.record(&key, verdict, at),
+            (Self::Admission(key, verdict), _) => state.pods.admissions.record(&key, verdict, at),
         }
     }
 }
@@ -134,10 +134,10 @@ impl Executor<'_> {
     pub async fn execute<'s>(
         &self,
         steps: &'s [Step],
-        memory: &mut Memory,
+        state: &mut ReconcileState,
         at: Instant,
     ) -> Execution<'s> {
-        forget_refusals(memory, steps);
+        forget_refusals(state, steps);
         let (mut execution, begun) = (Execution::default(), Instant::now());
         let mut lacks_mounts = false;
         // A former master that keeps its label keeps others from theirs, and from nothing else.
@@ -149,11 +149,11 @@ impl Executor<'_> {
             }
             let mut holds = true;
             if let [step] = batch
-                && (has_to_wait(step, memory, at)
+                && (has_to_wait(step, state, at)
                     || (lacks_mounts && mounts_files(step))
                     || (keeps_label && labels_master(step)))
             {
-                if waits_for_good(step, memory) {
+                if waits_for_good(step, state) {
                     if !is_label(step) {
                         break;
                     }
@@ -162,9 +162,9 @@ impl Executor<'_> {
                 lacks_mounts |= makes_files(step);
                 continue;
             }
-            for (step, outcome) in self.execute_batch(batch, memory).await {
+            for (step, outcome) in self.execute_batch(batch, state).await {
                 lacks_mounts |= outcome.is_err() && makes_files(step);
-                record_outcome(memory, step, outcome.as_ref().err(), at + begun.elapsed());
+                record_outcome(state, step, outcome.as_ref().err(), at + begun.elapsed());
                 let name = step.action.name();
                 let counted = if outcome.is_ok() {
                     Outcome::Success
@@ -174,7 +174,7 @@ impl Executor<'_> {
                 self.metrics.stepped(name, counted);
                 match outcome {
                     Ok(reply) => {
-                        reply.record(step, memory, at + begun.elapsed());
+                        reply.record(step, state, at + begun.elapsed());
                         info!(step = name, why = step.why, "step completed");
                         execution.done.push(step);
                     }
@@ -214,7 +214,7 @@ impl Executor<'_> {
     async fn execute_batch<'s>(
         &self,
         batch: &'s [Step],
-        memory: &Memory,
+        state: &ReconcileState,
     ) -> Vec<(&'s Step, Result<Reply, Error>)> {
         let mut by_server: BTreeMap<Option<SocketAddr>, Vec<&Step>> = BTreeMap::new();
         for step in batch {
@@ -232,7 +232,7 @@ impl Executor<'_> {
                     address = step.action.server().map(tracing::field::display),
                     otel.status_description = Empty,
                 );
-                let taken = Box::pin(self.execute_step(&step.action, memory));
+                let taken = Box::pin(self.execute_step(&step.action, state));
                 let outcome = within(span, taken, Error::reason).await;
                 let is_unresponsive = outcome.as_ref().is_err_and(Error::is_unresponsive);
                 outcomes.push((step, outcome));
@@ -247,11 +247,11 @@ impl Executor<'_> {
         outcomes.into_iter().flatten().collect()
     }
 
-    async fn execute_step(&self, action: &Action, memory: &Memory) -> Result<Reply, Error> {
+    async fn execute_step(&self, action: &Action, state: &ReconcileState) -> Result<Reply, Error> {
         let step = action.name();
         let own = || self.credentials.ok_or(Error::NoCredentials { step });
         let sent = match action {
-            Action::Api(request) => return self.request(request, memory).await,
+            Action::Api(request) => return self.request(request, state).await,
             Action::Server(
                 address,
                 command @ ServerCommand::Cluster {
@@ -280,21 +280,21 @@ impl Executor<'_> {
 }
 
 /// Forgets refusals of what nobody asks for any more.
-fn forget_refusals(memory: &mut Memory, steps: &[Step]) {
+fn forget_refusals(state: &mut ReconcileState, steps: &[Step]) {
     let asked: Vec<String> = steps
         .iter()
         .filter_map(|step| Some(step.action.request()?.0))
         .collect();
-    memory
+    state
         .outcomes
         .refusals
         .retain(|target, _| asked.contains(target));
 }
 
 /// Whether a request was refused so recently that it is not repeated yet.
-fn has_to_wait(step: &Step, memory: &Memory, at: Instant) -> bool {
+fn has_to_wait(step: &Step, state: &ReconcileState, at: Instant) -> bool {
     step.action.request().is_some_and(|(target, content)| {
-        memory
+        state
             .outcomes
             .refusals
             .get(&target)
@@ -304,9 +304,9 @@ fn has_to_wait(step: &Step, memory: &Memory, at: Instant) -> bool {
 
 /// Whether what waits is the foundation of later steps. A label that may merely have met a pod that is
 /// gone is none.
-fn waits_for_good(step: &Step, memory: &Memory) -> bool {
+fn waits_for_good(step: &Step, state: &ReconcileState) -> bool {
     let target = step.action.request().map(|(target, _)| target);
-    let refusal = target.and_then(|target| memory.outcomes.refusals.get(&target));
+    let refusal = target.and_then(|target| state.outcomes.refusals.get(&target));
     let is_certain = refusal.is_none_or(|refusal| refusal.message.is_some());
     step.action.is_foundation() && (is_certain || !is_label(step))
 }

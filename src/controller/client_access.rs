@@ -246,8 +246,8 @@ mod tests {
             &[0, 255],
         ];
         for password in odd {
-            let seen = secret(&[("one", password), ("two", b"other"), ("ca.crt", b"")]);
-            let decision = decide(&named(&["one", "two"]), &facts(&seen));
+            let observed = secret(&[("one", password), ("two", b"other"), ("ca.crt", b"")]);
+            let decision = decide(&named(&["one", "two"]), &facts(&observed));
             assert_eq!(decision.access, client::access([password, b"other"]));
             assert_eq!(decision.missing, None);
         }
@@ -264,10 +264,10 @@ mod tests {
 
     #[test]
     fn applications_are_told_the_first_password_and_nothing_that_is_not_in_force() {
-        let seen = secret(&[("new", b"next"), ("old", b"former")]);
+        let observed = secret(&[("new", b"next"), ("old", b"former")]);
         let auth = named(&["new", "old"]);
-        let decision = decide(&auth, &facts(&seen));
-        let told = login(&auth, &decision, "made", &seen);
+        let decision = decide(&auth, &facts(&observed));
+        let told = login(&auth, &decision, "made", &observed);
         assert_eq!(told, Login::Password(b"next".to_vec()));
         assert!(!format!("{told:?}").contains("110"), "{told:?}");
         let decision = decide(&auth, &facts(&Reading::Missing));
@@ -277,8 +277,8 @@ mod tests {
             (Auth::Open, Login::Open),
             (Auth::Generated, Login::Password(b"made".to_vec())),
         ] {
-            let decision = decide(&auth, &facts(&seen));
-            assert_eq!(login(&auth, &decision, "made", &seen), told);
+            let decision = decide(&auth, &facts(&observed));
+            assert_eq!(login(&auth, &decision, "made", &observed), told);
         }
     }
 
@@ -286,7 +286,7 @@ mod tests {
     fn a_secret_that_cannot_be_used_changes_nothing_and_says_what_to_do() {
         let long = vec![b'x'; PASSWORD_MAX + 1];
         let refused = Reading::Refused("secrets is forbidden".to_owned());
-        for (seen, words) in [
+        for (observed, words) in [
             (Reading::Missing, "does not exist; create it"),
             (refused, "(secrets is forbidden); check that"),
             (secret(&[]), "there is no key old; add it"),
@@ -298,7 +298,7 @@ mod tests {
             ),
             (secret(&[("old", b"former"), ("new", &long)]), "longer than"),
         ] {
-            let decision = decide(&named(&["old", "new"]), &facts(&seen));
+            let decision = decide(&named(&["old", "new"]), &facts(&observed));
             assert_eq!(decision.access, client::access(["former"]));
             let (reason, message) = decision.missing.unwrap();
             assert_eq!(reason, Reason::PasswordUnusable);
@@ -333,7 +333,7 @@ mod tests {
 
     #[test]
     fn a_password_that_was_made_is_in_force_when_clients_can_learn_it() {
-        let seen = Reading::Unread;
+        let observed = Reading::Unread;
         let made = client::access(["made"]);
         for (has_served, is_told, asked) in [
             (false, false, true),
@@ -343,14 +343,14 @@ mod tests {
             let facts = Facts {
                 is_told,
                 has_served,
-                ..facts(&seen)
+                ..facts(&observed)
             };
             let decision = decide(&Auth::Generated, &facts);
             assert_eq!(decision.access == made, asked, "{has_served} {is_told}");
             assert_eq!(decision.missing.is_none(), asked);
         }
         assert_eq!(
-            decide(&Auth::Open, &facts(&seen)).access,
+            decide(&Auth::Open, &facts(&observed)).access,
             ClientAccess::Open
         );
     }

@@ -65,7 +65,7 @@ mod restart;
 #[derive(Debug)]
 pub struct DesiredState {
     /// What plans look at.
-    pub wanted: Requirements,
+    pub requirements: Requirements,
     /// The operator's user, once the Secret is there.
     pub credentials: Option<Credentials>,
     /// The Secret of all users as it was, if it is gone or somebody has changed it.
@@ -91,7 +91,7 @@ pub struct DesiredState {
 #[derive(Debug)]
 pub struct InvalidSpec {
     /// What can be said of it without a good spec.
-    pub wanted: Requirements,
+    pub requirements: Requirements,
     /// The operator's user, if the group was made before the spec went bad.
     pub credentials: Option<Credentials>,
     /// What is wrong, with remedies.
@@ -150,15 +150,15 @@ impl DesiredState {
             Ok(resolved) => with_pinned_template(resolved, pipeline, caches),
             Err(errors) => {
                 let plain = plain(pipeline, caches, defaults, &names);
-                let mut wanted = without_spec(pipeline, caches, names);
-                wanted.config.encryption = encryption.wish;
-                wanted.credentials.passwords = status;
+                let mut requirements = without_spec(pipeline, caches, names);
+                requirements.config.encryption = encryption.wish;
+                requirements.credentials.passwords = status;
                 return Err(Box::new(InvalidSpec {
-                    lost,
-                    plain,
-                    wanted,
+                    requirements,
                     credentials,
                     errors,
+                    lost,
+                    plain,
                     routing,
                 }));
             }
@@ -171,8 +171,8 @@ impl DesiredState {
         };
         let logins = logins::of(caches, &resolved, &present, kept, now);
         let before = live_directives(caches, namespace, &names);
-        let mut wanted = wanted(pipeline, &resolved, &before, encryption.wish);
-        wanted.credentials = CredentialsRequirements {
+        let mut requirements = requirements(pipeline, &resolved, &before, encryption.wish);
+        requirements.credentials = CredentialsRequirements {
             passwords: status,
             clients: Some(logins.clients.clone()),
             users: logins.users,
@@ -180,9 +180,9 @@ impl DesiredState {
             binding: resolved.binding,
             bindings: logins.bindings,
         };
-        wanted.status.defaults = applied;
+        requirements.status.defaults = applied;
         Ok(Self {
-            wanted,
+            requirements,
             credentials,
             lost,
             authority: encryption.authority,
@@ -212,7 +212,7 @@ impl DesiredState {
         let mut known = (kept.cloned(), certificates.clone());
         let later = Self::at(time, pipeline, caches, defaults, &mut known.0, &mut known.1);
         let Ok(Self {
-            mut wanted,
+            mut requirements,
             credentials,
             lost,
             resolved,
@@ -229,10 +229,13 @@ impl DesiredState {
             return false;
         };
         // Each reconcile gets these from the fleet.
-        let own = &self.wanted.maintenance;
-        (wanted.maintenance.offer, wanted.maintenance.turn) = (own.offer.clone(), own.turn.clone());
+        let own = &self.requirements.maintenance;
+        (
+            requirements.maintenance.offer,
+            requirements.maintenance.turn,
+        ) = (own.offer.clone(), own.turn.clone());
         (known.0.as_ref(), &known.1) == (kept, certificates)
-            && wanted == self.wanted
+            && requirements == self.requirements
             && credentials == self.credentials
             && lost == self.lost
             && resolved == self.resolved
@@ -247,12 +250,12 @@ impl DesiredState {
     /// Who to ask, and what.
     #[must_use]
     pub fn questions(&self) -> Questions {
-        let of_shard = self.wanted.shard.iter();
+        let of_shard = self.requirements.shard.iter();
         let of_shard = of_shard.flat_map(|_| announcement::DIRECTIVES.map(str::to_owned));
         Questions {
             credentials: self.credentials.clone(),
             config_keys: self
-                .wanted
+                .requirements
                 .config
                 .live
                 .keys()
@@ -261,14 +264,14 @@ impl DesiredState {
                 .chain(of_shard)
                 .chain(sizing::DERIVED.map(str::to_owned))
                 .chain(
-                    self.wanted
+                    self.requirements
                         .shard
                         .iter()
                         .map(|_| timers::NODE_TIMEOUT.to_owned()),
                 )
                 .chain(directive::OF_LAST_SNAPSHOT.map(str::to_owned))
                 .chain(
-                    self.wanted
+                    self.requirements
                         .config
                         .encryption
                         .iter()
@@ -291,7 +294,7 @@ impl InvalidSpec {
         Questions {
             credentials: self.credentials.clone(),
             config_keys: self
-                .wanted
+                .requirements
                 .config
                 .encryption
                 .iter()
@@ -338,7 +341,7 @@ fn live_directives(caches: &Caches, namespace: &str, names: &Names) -> String {
     listed.cloned().unwrap_or_default()
 }
 
-pub(super) fn wanted(
+pub(super) fn requirements(
     pipeline: &Pipeline,
     resolved: &Resolved,
     live_before: &str,
@@ -395,7 +398,7 @@ pub(super) fn wanted(
             ..CredentialsRequirements::default()
         },
         discovery: DiscoveryRequirements {
-            external: external::wanted(resolved),
+            external: external::desired(resolved),
             external_delay: external::delay(pipeline),
             hostnames: discovery::request::Request::of(pipeline),
         },
@@ -462,15 +465,16 @@ fn without_spec(pipeline: &Pipeline, caches: &Caches, names: Names) -> Requireme
     let data = stateful_set.and_then(|live| u16::try_from(live.spec.replicas?).ok());
     let deployment = caches.deployments.get(namespace, &names.duke());
     let dukes = deployment.and_then(|live| u32::try_from(live.spec.replicas?).ok());
-    let mut wanted = Requirements::new(names, data.unwrap_or(1).max(1), dukes.unwrap_or(1).max(1));
-    wanted.shard = pipeline
+    let mut requirements =
+        Requirements::new(names, data.unwrap_or(1).max(1), dukes.unwrap_or(1).max(1));
+    requirements.shard = pipeline
         .spec
         .shard
         .clone()
         .map(|spec| Shard { spec: *spec });
-    wanted.discovery.external_delay = external::delay(pipeline);
-    wanted.status.chart_values = chart_values(pipeline);
-    wanted
+    requirements.discovery.external_delay = external::delay(pipeline);
+    requirements.status.chart_values = chart_values(pipeline);
+    requirements
 }
 
 /// The same Pipeline with nothing in its spec but what its slices show: whether there are exporters.

@@ -237,13 +237,13 @@ pub struct Questions {
 
 /// Adds the replies of all servers, Dukes and movers to what the caches show.
 pub(super) async fn ask_all(
-    mut seen: Observation,
+    mut observed: Observation,
     pool: &Pool,
     questions: &Questions,
 ) -> Observation {
     let credentials = questions.credentials.as_ref();
     let keys = &questions.config_keys;
-    let data = join_all(seen.data.iter().map(|pod| async move {
+    let data = join_all(observed.data.iter().map(|pod| async move {
         let (Some(address), Some(credentials)) = (askable(&pod.facts, pod.address()), credentials)
         else {
             return Answer::NotAsked;
@@ -255,9 +255,9 @@ pub(super) async fn ask_all(
         )
         .await
     }));
-    let dukes = seen.dukes.iter();
+    let dukes = observed.dukes.iter();
     let dukes = join_all(dukes.map(|pod| ask_duke(pod, pool, credentials, ANSWER_LIMIT)));
-    let held = join_all(seen.data.iter().map(|pod| async move {
+    let held = join_all(observed.data.iter().map(|pod| async move {
         if questions.passwords && pod.facts.is_running() {
             agent::passwords(&pod.facts, credentials).await
         } else {
@@ -268,39 +268,39 @@ pub(super) async fn ask_all(
         data,
         dukes,
         held,
-        mover::ask(&mut seen.movers, &seen.status),
+        mover::ask(&mut observed.movers, &observed.status),
     )
     .await;
-    for (pod, held) in seen.data.iter_mut().zip(held) {
+    for (pod, held) in observed.data.iter_mut().zip(held) {
         pod.passwords = held;
     }
-    for (pod, answer) in seen.data.iter_mut().zip(data) {
+    for (pod, answer) in observed.data.iter_mut().zip(data) {
         pod.answer = answer;
     }
-    for (pod, answer) in seen.dukes.iter_mut().zip(dukes) {
+    for (pod, answer) in observed.dukes.iter_mut().zip(dukes) {
         pod.answer = answer;
     }
-    let observed = &seen;
-    let lineages = join_all(seen.data.iter().map(|pod| async move {
-        if has_read_data(pod) || is_left_by_predecessor(observed, pod) {
+    let so_far = &observed;
+    let lineages = join_all(observed.data.iter().map(|pod| async move {
+        if has_read_data(pod) || is_left_by_predecessor(so_far, pod) {
             agent::lineage(&pod.facts, credentials).await
         } else {
             Answer::NotAsked
         }
     }));
-    let restarted = seen.data.iter();
+    let restarted = observed.data.iter();
     let restarted =
-        restarted.filter(|pod| has_read_data(pod) || runs::is_new_master(&seen.status, pod));
+        restarted.filter(|pod| has_read_data(pod) || runs::is_new_master(&observed.status, pod));
     let runs = join_all(
         restarted
             .map(|pod| async move { (pod.facts.uid.clone(), runs::ask(pod, credentials).await) }),
     );
     let (lineages, runs) = join(lineages, runs).await;
-    seen.runs = runs.into_iter().collect();
-    for (pod, lineage) in seen.data.iter_mut().zip(lineages) {
+    observed.runs = runs.into_iter().collect();
+    for (pod, lineage) in observed.data.iter_mut().zip(lineages) {
         pod.lineage = lineage;
     }
-    seen
+    observed
 }
 
 /// Whether a server has data, and got none from a master since it was started: it may have been pointed at one that was ending.
@@ -313,11 +313,14 @@ fn has_read_data(pod: &DataPod) -> bool {
 }
 
 /// Whether a recreated group needs the lineage of a server for its backups: of an adopted master, or of a PVC without keys.
-fn is_left_by_predecessor(seen: &Observation, pod: &DataPod) -> bool {
-    let mut reports = seen.data.iter().filter_map(|it| it.answer.given());
-    let is_retained = seen.claims.get(&pod.ordinal).is_some_and(|it| it.inherited);
+fn is_left_by_predecessor(observed: &Observation, pod: &DataPod) -> bool {
+    let mut reports = observed.data.iter().filter_map(|it| it.answer.given());
+    let is_retained = observed
+        .claims
+        .get(&pod.ordinal)
+        .is_some_and(|it| it.inherited);
     let is_master = pod.facts.role.as_deref() == Some(label::ROLE_MASTER);
-    seen.is_before_first_master()
+    observed.is_before_first_master()
         && pod.answer.given().is_some_and(|it| !it.loading)
         && (is_master || (is_retained && reports.all(|it| it.keys == 0)))
 }
@@ -409,10 +412,10 @@ pub(super) fn pods(
     names: &Names,
     component: Component,
 ) -> Vec<Arc<Pod>> {
-    let wanted = label::selector(names.pipeline(), component);
+    let desired = label::selector(names.pipeline(), component);
     let mut pods = caches.pods.of_pipeline(namespace, names.pipeline());
     pods.retain(|pod| {
-        wanted
+        desired
             .iter()
             .all(|(key, value)| pod.labels().get(key) == Some(value))
     });

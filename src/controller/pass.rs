@@ -19,12 +19,12 @@ use super::{
     apply::{self, Execution, Executor},
     desired_state::{DesiredState, InvalidSpec, passwords::KnownPasswords},
     group,
-    memory::Inquiry,
     observe::{self, Cached, Observation, Questions, warning},
     pacing,
     plan::{self, Halt, Plan, input::Requirements},
     report,
     snapshot::{Basis, Snapshot},
+    state::Inquiry,
 };
 use crate::{
     api::{Durability, Pipeline, PipelineSpec, names::Names},
@@ -44,7 +44,7 @@ pub(super) async fn pass(key: &NamespacedName, context: &Context) -> Result<Acti
     let mut may_be_poll = true;
     loop {
         let switched = group.switched().take();
-        let is_unresponsive = group.memory().observations.is_unresponsive;
+        let is_unresponsive = group.state().observations.is_unresponsive;
         let is_poll =
             std::mem::take(&mut may_be_poll) && !is_unresponsive && group.snapshot().is_some();
         let turns = if is_unresponsive {
@@ -120,13 +120,13 @@ pub(super) fn served(found: Option<&Guarded>) -> Result<Option<&Pipeline>, Error
 pub(super) fn listen(
     key: &NamespacedName,
     context: &Context,
-    seen: &Observation,
+    observed: &Observation,
     credentials: Option<&Credentials>,
 ) {
     let Some(credentials) = credentials else {
         return;
     };
-    let dukes: BTreeSet<_> = seen
+    let dukes: BTreeSet<_> = observed
         .dukes
         .iter()
         .filter(|pod| pod.facts.is_living())
@@ -203,12 +203,12 @@ impl Pass<'_> {
         match self.desired_state() {
             Ok(desired) => {
                 let questions = desired.questions();
-                self.announce_master(&desired.wanted, &questions, &desired)
+                self.announce_master(&desired.requirements, &questions, &desired)
                     .await
             }
             Err(invalid) => {
                 let questions = invalid.questions();
-                self.announce_master(&invalid.wanted, &questions, &*invalid)
+                self.announce_master(&invalid.requirements, &questions, &*invalid)
                     .await
             }
         }
@@ -216,15 +216,15 @@ impl Pass<'_> {
 
     async fn announce_master(
         &self,
-        wanted: &Requirements,
+        requirements: &Requirements,
         questions: &Questions,
         renderer: &impl plan::RenderSlices,
     ) -> Result<(), Error> {
         let (caches, pool) = (&self.context.caches, &self.group.connections);
-        let seen = observe::observe_switch(caches, self.pipeline, pool, questions).await;
+        let observed = observe::observe_switch(caches, self.pipeline, pool, questions).await;
         let plan = {
-            let mut memory = self.group.memory();
-            plan::announce(wanted, &seen, renderer, &mut memory)
+            let mut state = self.group.state();
+            plan::announce(requirements, &observed, renderer, &mut state)
         };
         self.announce(&self.sparing_orphans(plan)).await
     }
@@ -234,9 +234,9 @@ impl Pass<'_> {
     async fn announce(&self, plan: &Plan) -> Result<(), Error> {
         let executor = self.executor(None);
         // What it learns is forgotten: the pass that follows asks for the same and learns it again.
-        let mut memory = self.group.memory().clone();
+        let mut state = self.group.state().clone();
         let (Execution { errors, .. }, reported) = futures::join!(
-            executor.execute(&plan.steps, &mut memory, Instant::now()),
+            executor.execute(&plan.steps, &mut state, Instant::now()),
             self.write_status(&executor, plan),
         );
         reported?;
@@ -264,7 +264,7 @@ impl Pass<'_> {
             Ok(inputs) => inputs,
             Err(invalid) => {
                 let (halt, questions) = (Halt::BadSpec(&invalid.errors), invalid.questions());
-                let kept = self.keep(halt, &invalid.wanted, &questions, &*invalid);
+                let kept = self.keep(halt, &invalid.requirements, &questions, &*invalid);
                 return Box::pin(kept).await.map(Some);
             }
         };
@@ -275,11 +275,14 @@ impl Pass<'_> {
                  running until they are removed"
             );
             let halt = Halt::Deletion(&message);
-            let kept = self.keep(halt, &desired.wanted, &questions, desired);
+            let kept = self.keep(halt, &desired.requirements, &questions, desired);
             return Box::pin(kept).await.map(Some);
         }
-        match self.look(&desired.wanted, &questions, &inputs.cached).await {
-            Some(seen) => self.decide(inputs, questions, &seen).await.map(Some),
+        match self
+            .look(&desired.requirements, &questions, &inputs.cached)
+            .await
+        {
+            Some(observed) => self.decide(inputs, questions, &observed).await.map(Some),
             None => Ok(None),
         }
     }
@@ -288,19 +291,19 @@ impl Pass<'_> {
     async fn poll(&self, mut snapshot: Box<Snapshot>) -> Result<Option<Action>, Error> {
         let Snapshot {
             basis,
-            wanted,
+            requirements,
             questions,
             cached,
             settled,
         } = &mut *snapshot;
-        let Some(mut seen) = self.look(wanted, questions, cached).await else {
+        let Some(mut observed) = self.look(requirements, questions, cached).await else {
             return Ok(None);
         };
         let fleet = &self.context.fleet;
-        fleet.complete(&mut wanted.maintenance, self.pipeline);
-        let plan = plan::replan(wanted, &seen, settled, &mut self.group.memory());
+        fleet.complete(&mut requirements.maintenance, self.pipeline);
+        let plan = plan::replan(requirements, &observed, settled, &mut self.group.state());
         if let Some(plan) = plan {
-            self.expect_backups(wanted);
+            self.expect_backups(requirements);
             // The status is unchanged. This updates the metrics.
             self.write_status(&self.executor(None), &plan).await?;
             let action = self.requeue(plan.requeue, questions);
@@ -311,34 +314,34 @@ impl Pass<'_> {
         let Some(inputs) = self.inputs().ok().filter(|_| self.is_current(basis)) else {
             return Ok(None);
         };
-        inputs.cached.complete(&mut seen);
-        let decided = self.decide(inputs, snapshot.questions, &seen);
+        inputs.cached.complete(&mut observed);
+        let decided = self.decide(inputs, snapshot.questions, &observed);
         decided.await.map(Some)
     }
 
     /// Asks everything that a plan needs to know; nothing if a switch interrupted it.
     async fn look(
         &self,
-        wanted: &Requirements,
+        requirements: &Requirements,
         questions: &Questions,
         cached: &Cached,
     ) -> Option<Observation> {
         let credentials = questions.credentials.as_ref();
-        let seen = tokio::select! {
+        let observed = tokio::select! {
             biased;
             () = self.group.wake.notified() => return None,
-            seen = Box::pin(self.observe(wanted, questions, cached)) => seen,
+            observed = Box::pin(self.observe(requirements, questions, cached)) => observed,
         };
-        let seen = self.collect_warnings(wanted, seen).await;
-        let seen = self.ask_kubelets(wanted, seen).await;
-        let seen = tokio::select! {
+        let observed = self.collect_warnings(requirements, observed).await;
+        let observed = self.ask_kubelets(requirements, observed).await;
+        let observed = tokio::select! {
             biased;
             () = self.group.wake.notified() => return None,
-            seen = self.ask_agents(wanted, seen, credentials) => seen,
+            observed = self.ask_agents(requirements, observed, credentials) => observed,
         };
-        debug!(seen = seen.summary(), "observed");
-        listen(self.key, self.context, &seen, credentials);
-        Some(seen)
+        debug!(seen = observed.summary(), "observed");
+        listen(self.key, self.context, &observed, credentials);
+        Some(observed)
     }
 
     /// Plans with the whole objects, carries the plan out, and leaves a snapshot if it changed nothing.
@@ -346,16 +349,21 @@ impl Pass<'_> {
         &self,
         mut inputs: Box<Inputs>,
         questions: Questions,
-        seen: &Observation,
+        observed: &Observation,
     ) -> Result<Action, Error> {
-        let request = &mut inputs.desired.wanted.maintenance;
+        let request = &mut inputs.desired.requirements.maintenance;
         self.context.fleet.complete(request, self.pipeline);
         let desired = &inputs.desired;
-        let (plan, settled) = plan::plan(&desired.wanted, seen, desired, &mut self.group.memory());
-        self.expect_backups(&desired.wanted);
+        let (plan, settled) = plan::plan(
+            &desired.requirements,
+            observed,
+            desired,
+            &mut self.group.state(),
+        );
+        self.expect_backups(&desired.requirements);
         Box::pin(self.carry_out(&plan, questions.credentials.as_ref())).await?;
         let action = self.requeue(plan.requeue, &questions);
-        let snapshot = settled.and_then(|it| self.snapshot(*inputs, questions, it, seen));
+        let snapshot = settled.and_then(|it| self.snapshot(*inputs, questions, it, observed));
         *self.group.snapshot() = snapshot;
         Ok(action)
     }
@@ -365,7 +373,7 @@ impl Pass<'_> {
         inputs: Inputs,
         questions: Questions,
         settled: plan::Settled,
-        seen: &Observation,
+        observed: &Observation,
     ) -> Option<Box<Snapshot>> {
         let Inputs {
             desired,
@@ -387,19 +395,19 @@ impl Pass<'_> {
             Box::new(Snapshot {
                 basis,
                 cached: cached.with_outline(
-                    settled.outline(&desired.wanted, seen),
-                    plan::Settled::slices(seen),
+                    settled.outline(&desired.requirements, observed),
+                    plan::Settled::slices(observed),
                 ),
-                wanted: desired.wanted,
+                requirements: desired.requirements,
                 questions,
                 settled,
             })
         })
     }
 
-    fn expect_backups(&self, wanted: &Requirements) {
-        let backup = wanted.backup.as_ref();
-        let backup = backup.filter(|_| !wanted.pods.lifecycle.hibernated);
+    fn expect_backups(&self, requirements: &Requirements) {
+        let backup = requirements.backup.as_ref();
+        let backup = backup.filter(|_| !requirements.pods.lifecycle.hibernated);
         let age_max = backup.and_then(|it| Some(it.age_max?.as_secs()));
         self.context
             .metrics
@@ -420,140 +428,157 @@ impl Pass<'_> {
 
     async fn observe(
         &self,
-        wanted: &Requirements,
+        requirements: &Requirements,
         questions: &Questions,
         objects: &Cached,
     ) -> Observation {
         let (caches, connections) = (&self.context.caches, &self.group.connections);
-        let seen = objects.observation(caches, self.pipeline);
-        let mut seen = observe::ask_all(seen, connections, questions).await;
+        let observed = objects.observation(caches, self.pipeline);
+        let mut observed = observe::ask_all(observed, connections, questions).await;
         {
-            let mut memory = self.group.memory();
-            memory.observations.is_in_reach = seen.is_in_reach();
-            memory.observations.is_unresponsive = seen.has_timeouts();
-            memory.objects.note_old_pods(&seen);
-            memory.mark_older_claims(&mut seen, &Names::new(&self.key.1));
+            let mut state = self.group.state();
+            state.observations.is_in_reach = observed.is_in_reach();
+            state.observations.is_unresponsive = observed.has_timeouts();
+            state.objects.note_old_pods(&observed);
+            state.mark_older_claims(&mut observed, &Names::new(&self.key.1));
         }
-        if seen.anyone_answers() {
+        if observed.anyone_answers() {
             KnownPasswords::have_worked(&mut self.group.passwords());
         }
         // A pod that times out may mean a failover, which must not wait for the API server.
-        let client = (!seen.has_timeouts()).then_some(&self.context.client);
-        let mut zones = self.group.memory().observations.zones.clone();
-        let mut pods: Vec<_> = seen.data.iter_mut().map(|pod| &mut pod.facts).collect();
-        pods.extend(seen.dukes.iter_mut().map(|pod| &mut pod.facts));
+        let client = (!observed.has_timeouts()).then_some(&self.context.client);
+        let mut zones = self.group.state().observations.zones.clone();
+        let mut pods: Vec<_> = observed.data.iter_mut().map(|pod| &mut pod.facts).collect();
+        pods.extend(observed.dukes.iter_mut().map(|pod| &mut pod.facts));
         Box::pin(zones.fill(
             &self.context.nodes,
             client,
             pods,
-            &seen.status.nodes,
-            seen.at,
+            &observed.status.nodes,
+            observed.at,
         ))
         .await;
-        self.group.memory().observations.zones = zones;
-        let survey = plan::master::shard::join::survey(wanted, &seen, &self.group.memory());
+        self.group.state().observations.zones = zones;
+        let survey =
+            plan::master::shard::join::survey(requirements, &observed, &self.group.state());
         if let Some(survey) = survey {
-            Box::pin(seen.peers.ask(caches, &self.key.0, survey)).await;
+            Box::pin(observed.peers.ask(caches, &self.key.0, survey)).await;
         }
-        if plan::config::credentials::binding::is_pending(wanted, &seen) {
-            Box::pin(seen.peers.ask_logins(caches, &self.key.0)).await;
+        if plan::config::credentials::binding::is_pending(requirements, &observed) {
+            Box::pin(observed.peers.ask_logins(caches, &self.key.0)).await;
         }
-        seen
+        observed
     }
 
     /// Reads the agents' incidents and gates, and what a group of one pod depends on.
     async fn ask_agents(
         &self,
-        wanted: &Requirements,
-        mut seen: Observation,
+        requirements: &Requirements,
+        mut observed: Observation,
         credentials: Option<&Credentials>,
     ) -> Observation {
-        let mut incidents = self.group.memory().observations.incidents.clone();
-        incidents.refresh(&seen, credentials).await;
-        self.group.memory().observations.incidents = incidents;
-        if wanted.master.durability == Durability::Synchronous
-            || seen.gate_file(&wanted.names).is_some()
+        let mut incidents = self.group.state().observations.incidents.clone();
+        incidents.refresh(&observed, credentials).await;
+        self.group.state().observations.incidents = incidents;
+        if requirements.master.durability == Durability::Synchronous
+            || observed.gate_file(&requirements.names).is_some()
         {
-            seen.gates = Box::pin(observe::gate::ask(&seen, credentials)).await;
+            observed.gates = Box::pin(observe::gate::ask(&observed, credentials)).await;
         }
-        let stage = seen.one_pod_stage(&wanted.names);
+        let stage = observed.one_pod_stage(&requirements.names);
         if stage.is_some_and(|it| it != Stage::InUse) {
-            seen.one_pod.confirmed =
-                Box::pin(observe::one_pod::ask_agent(&seen, credentials)).await;
+            observed.one_pod.confirmed =
+                Box::pin(observe::one_pod::ask_agent(&observed, credentials)).await;
         }
-        let node = seen.first_pod().and_then(|pod| pod.facts.node.clone());
-        if let Some(node) = node.filter(|_| wanted.pods.one_pod.is_some()) {
+        let node = observed.first_pod().and_then(|pod| pod.facts.node.clone());
+        if let Some(node) = node.filter(|_| requirements.pods.one_pod.is_some()) {
             let (hosts, client) = (&self.context.nodes.hosts, &self.context.client);
-            seen.one_pod.host = Box::pin(hosts.state(client, &node, seen.at)).await;
+            observed.one_pod.host = Box::pin(hosts.state(client, &node, observed.at)).await;
             let (caches, namespace) = (&self.context.caches, &self.key.0);
-            let pod = caches.pods.get(namespace, &wanted.names.pod(0));
-            let set = caches.stateful_sets.get(namespace, &wanted.names.data());
+            let pod = caches.pods.get(namespace, &requirements.names.pod(0));
+            let set = caches
+                .stateful_sets
+                .get(namespace, &requirements.names.data());
             let spec = pod.as_ref().and_then(|it| it.spec.as_ref());
-            seen.one_pod.is_resized = observe::one_pod::is_resized(spec, set.as_deref());
+            observed.one_pod.is_resized = observe::one_pod::is_resized(spec, set.as_deref());
         }
-        seen
+        observed
     }
 
     /// Looks for what the cluster's controllers complain of, while pods are missing or do not start.
-    async fn collect_warnings(&self, wanted: &Requirements, mut seen: Observation) -> Observation {
+    async fn collect_warnings(
+        &self,
+        requirements: &Requirements,
+        mut observed: Observation,
+    ) -> Observation {
         let (own, movers) = (
-            warning::subjects(&seen, &wanted.names),
-            seen.waiting_movers(),
+            warning::subjects(&observed, &requirements.names),
+            observed.waiting_movers(),
         );
         let subjects = [own.as_slice(), movers.as_slice()].concat();
-        let known = std::mem::take(&mut self.group.memory().observations.warnings);
+        let known = std::mem::take(&mut self.group.state().observations.warnings);
         if subjects.is_empty() {
-            return seen;
+            return observed;
         }
         let (namespace, _) = self.key;
         let client = &self.context.client;
-        let known = warning::ask(client, namespace, &subjects, &known, seen.at).await;
-        seen.warnings = warning::messages(&own, &known);
-        seen.mover_warnings = warning::messages(&movers, &known);
-        self.group.memory().observations.warnings = known;
-        seen
+        let known = warning::ask(client, namespace, &subjects, &known, observed.at).await;
+        observed.warnings = warning::messages(&own, &known);
+        observed.mover_warnings = warning::messages(&movers, &known);
+        self.group.state().observations.warnings = known;
+        observed
     }
 
     /// Asks about nodes from which data pods have vanished, if that decides on a seeding.
-    async fn ask_kubelets(&self, wanted: &Requirements, mut seen: Observation) -> Observation {
-        let nodes = plan::master::seeding::nodes_to_ask(wanted, &seen);
+    async fn ask_kubelets(
+        &self,
+        requirements: &Requirements,
+        mut observed: Observation,
+    ) -> Observation {
+        let nodes = plan::master::seeding::nodes_to_ask(requirements, &observed);
         if nodes.is_empty() {
-            return seen;
+            return observed;
         }
-        let known = self.group.memory().observations.kubelets.clone();
+        let known = self.group.state().observations.kubelets.clone();
         let fresh = known
             .as_ref()
-            .filter(|known| known.answers(&nodes, seen.at));
-        seen.kubelets = if let Some(known) = fresh {
+            .filter(|known| known.answers(&nodes, observed.at));
+        observed.kubelets = if let Some(known) = fresh {
             known.found.clone()
         } else {
             let found = observe::ask_kubelets(&self.context.client, &nodes).await;
             let inquiry = Inquiry::of(found.clone(), known.as_ref(), Instant::now());
-            self.group.memory().observations.kubelets = Some(inquiry);
+            self.group.state().observations.kubelets = Some(inquiry);
             found
         };
-        seen
+        observed
     }
 
     /// Says why a spec is not followed, and goes on serving the group that exists.
     async fn keep(
         &self,
         why: Halt<'_>,
-        wanted: &Requirements,
+        requirements: &Requirements,
         questions: &Questions,
         renderer: &impl plan::RenderSlices,
     ) -> Result<Action, Error> {
         let cached = Cached::read(&self.context.caches, self.pipeline);
-        let seen = self.observe(wanted, questions, &cached).await;
+        let observed = self.observe(requirements, questions, &cached).await;
         listen(
             self.key,
             self.context,
-            &seen,
+            &observed,
             questions.credentials.as_ref(),
         );
         let plan = {
-            let mut memory = self.group.memory();
-            self.sparing_orphans(plan::halt(wanted, &seen, renderer, why, &mut memory))
+            let mut state = self.group.state();
+            self.sparing_orphans(plan::halt(
+                requirements,
+                &observed,
+                renderer,
+                why,
+                &mut state,
+            ))
         };
         self.carry_out(&plan, questions.credentials.as_ref())
             .await?;
@@ -567,15 +592,15 @@ impl Pass<'_> {
         }
         let executor = self.executor(credentials);
         // The memory is not locked while requests are under way.
-        let mut memory = self.group.memory().clone();
+        let mut state = self.group.state().clone();
         let Execution {
             done,
             errors,
             is_overtaken,
         } = executor
-            .execute(&plan.steps, &mut memory, Instant::now())
+            .execute(&plan.steps, &mut state, Instant::now())
             .await;
-        *self.group.memory() = memory;
+        *self.group.state() = state;
         // Each was done whatever became of the others, and of the status.
         report::publish_steps(&self.event_sink(), &done).await;
         // A seeding has written the status that goes with it. That of a plan which was left would tell of what is not done.
@@ -661,11 +686,11 @@ impl Pass<'_> {
             .resource_version
             .as_deref()
             .unwrap_or_default();
-        let mut unkept = self.group.memory().outcomes.unkept.clone();
+        let mut unkept = self.group.state().outcomes.unkept.clone();
         let before = self.pipeline.status.clone().unwrap_or_default();
         let written = report::write_status(executor, &before, version, plan, &mut unkept);
         let written = Box::pin(written).await;
-        self.group.memory().outcomes.unkept = unkept;
+        self.group.state().outcomes.unkept = unkept;
         written.map_err(|source| Error::Report { source })
     }
 

@@ -1,7 +1,8 @@
 //! Turns the spec and an observation into steps and a status. Pure.
 //!
-//! `plan` decides the mode first, then runs one stage per folder. Each stage asks what the mode allows and returns steps
-//! and verdicts. A folder imports only from the ones before it: `config`, `pods`, `master`, `objects`, `backup`, `status`.
+//! `plan` decides the mode first, then runs the stages. Each stage asks what the mode allows and returns steps and verdicts.
+//! A folder imports only from those before it: `step`, `input`, `config`, `pods`, `master`, `objects`, `update`, `backup`,
+//! `status`, `maintenance`. No folder imports from this file, `halt`, `route` or `settled`, which run the stages.
 
 use std::{collections::BTreeMap, convert::Infallible, time::Duration};
 
@@ -12,7 +13,7 @@ use self::{
         Requirements,
         mode::Change,
         remedy, topology,
-        view::{self, Situation},
+        view::{self, GroupView},
     },
     master::{
         Master,
@@ -33,7 +34,7 @@ use self::{
     update::{Candidate, Update, selection::Selection},
 };
 pub use self::{halt::halt, input::mode::Halt};
-use super::{memory::Memory, observe::Observation};
+use super::{observe::Observation, state::ReconcileState};
 use crate::{
     api::{Durability, Phase, PipelineStatus},
     kubernetes::kind::Object,
@@ -160,8 +161,8 @@ impl Plan {
     }
 
     /// Whether it changes nothing, not even the status.
-    fn is_idle(&self, seen: &Observation, memory: &Memory) -> bool {
-        self.steps.is_empty() && self.answers.is_empty() && !is_due(&self.status, seen, memory)
+    fn is_idle(&self, observed: &Observation, state: &ReconcileState) -> bool {
+        self.steps.is_empty() && self.answers.is_empty() && !is_due(&self.status, observed, state)
     }
 
     /// Whether it takes back an object that has lost its owner.
@@ -173,42 +174,42 @@ impl Plan {
 
 /// Makes the whole plan. If that changes nothing, it also returns what [`replan`] needs.
 pub(crate) fn plan(
-    wanted: &Requirements,
-    seen: &Observation,
+    desired: &Requirements,
+    observed: &Observation,
     renderer: &impl Render,
-    memory: &mut Memory,
+    state: &mut ReconcileState,
 ) -> (Plan, Option<Settled>) {
-    let (plan, settled) = plan_objects(wanted, seen, renderer, memory);
-    let is_idle = plan.is_idle(seen, memory);
+    let (plan, settled) = plan_objects(desired, observed, renderer, state);
+    let is_idle = plan.is_idle(observed, state);
     (plan, settled.filter(|_| is_idle))
 }
 
 /// The plan, and whether it found the objects up to date.
 fn plan_objects(
-    wanted: &Requirements,
-    seen: &Observation,
+    desired: &Requirements,
+    observed: &Observation,
     renderer: &impl Render,
-    memory: &mut Memory,
+    state: &mut ReconcileState,
 ) -> (Plan, Option<Settled>) {
-    if let Some(why) = halt::unsupported_pods(wanted, seen) {
+    if let Some(why) = halt::unsupported_pods(desired, observed) {
         let why = Halt::UnsupportedPods(&why);
-        return (halt(wanted, seen, renderer, why, memory), None);
+        return (halt(desired, observed, renderer, why, state), None);
     }
     let mut settled = None;
     let Ok(plan) = stages(
-        wanted,
-        seen,
-        memory,
-        |now, selection, config, input, memory| {
+        desired,
+        observed,
+        state,
+        |now, selection, config, input, state| {
             let sized = growth::size::apply(selection.size, renderer.render(&input));
             let writes = Writes::plan(
                 now,
                 sized,
                 &selection.sizing,
                 &config.hostnames,
-                &mut memory.objects,
-                &mut memory.pods,
-                &memory.outcomes,
+                &mut state.objects,
+                &mut state.pods,
+                &state.outcomes,
             );
             settled = Settled::of(input, selection.size, &writes);
             Ok::<_, Infallible>(writes)
@@ -217,55 +218,61 @@ fn plan_objects(
     (plan, settled)
 }
 
-/// What [`plan`] would return, if that changes nothing. It renders nothing, and `seen` needs only the [outline](Settled::outline).
-/// Without a result, `memory` is left as it was.
+/// What [`plan`] would return, if that changes nothing. It renders nothing, and `observed` needs only the [outline](Settled::outline).
+/// Without a result, `state` is left as it was.
 pub(crate) fn replan(
-    wanted: &Requirements,
-    seen: &Observation,
+    desired: &Requirements,
+    observed: &Observation,
     settled: &Settled,
-    memory: &mut Memory,
+    state: &mut ReconcileState,
 ) -> Option<Plan> {
-    let mut draft = memory.clone();
-    let plan = stages(wanted, seen, &mut draft, |now, selection, _, input, _| {
-        settled.writes(now, &input, selection.size).ok_or(())
-    });
-    let plan = plan.ok().filter(|it| it.is_idle(seen, &draft))?;
-    *memory = draft;
+    let mut draft = state.clone();
+    let plan = stages(
+        desired,
+        observed,
+        &mut draft,
+        |now, selection, _, input, _| settled.writes(now, &input, selection.size).ok_or(()),
+    );
+    let plan = plan.ok().filter(|it| it.is_idle(observed, &draft))?;
+    *state = draft;
     Some(plan)
 }
 
 /// Runs all stages. `objects` decides about the owned objects.
 fn stages<E>(
-    wanted: &Requirements,
-    seen: &Observation,
-    memory: &mut Memory,
+    desired: &Requirements,
+    observed: &Observation,
+    state: &mut ReconcileState,
     objects: impl FnOnce(
-        &Situation<'_>,
+        &GroupView<'_>,
         &Selection,
         &Config,
         RenderInput,
-        &mut Memory,
+        &mut ReconcileState,
     ) -> Result<Writes, E>,
 ) -> Result<Plan, E> {
-    memory.pods.admissions.forget_unused();
+    state.pods.admissions.forget_unused();
     // Mode
     let selection = Selection::of(
-        wanted,
-        seen,
-        &mut memory.config,
-        &mut memory.pods,
-        &memory.observations,
+        desired,
+        observed,
+        &mut state.config,
+        &mut state.pods,
+        &state.observations,
     );
-    let (now, sizing) = (&Situation::of(&selection.wanted, seen), &selection.sizing);
+    let (now, sizing) = (
+        &GroupView::of(&selection.desired, observed),
+        &selection.sizing,
+    );
     // Master
-    let master = Master::plan(now, &mut memory.master, &memory.outcomes);
+    let master = Master::plan(now, &mut state.master, &state.outcomes);
     let (switchover, awaited_switchover, switched) = master.switchover.parts();
     // Configuration
-    let config = Config::plan(now, &mut memory.config, &memory.outcomes);
+    let config = Config::plan(now, &mut state.config, &state.outcomes);
     // Objects
-    let candidate = Candidate::select(now, &selection, &master, &config, memory);
+    let candidate = Candidate::select(now, &selection, &master, &config, state);
     let input = render_input(now, &selection, &master, &config, &candidate);
-    let writes = objects(now, &selection, &config, input, memory)?;
+    let writes = objects(now, &selection, &config, input, state)?;
     // Pods
     let update = Update::plan(
         now,
@@ -273,18 +280,18 @@ fn stages<E>(
         candidate,
         &master,
         &writes,
-        &mut memory.pods,
-        &memory.outcomes,
+        &mut state.pods,
+        &state.outcomes,
     );
     let (replacement, awaited_pod) = update.roll.parts();
-    let growth = plan_growth(now, &selection, &writes, memory);
+    let growth = plan_growth(now, &selection, &writes, state);
     // Backups
     let backup = backup::settle(
         now,
         &writes.changes,
-        &mut memory.backup,
-        &mut memory.objects,
-        &memory.outcomes,
+        &mut state.backup,
+        &mut state.objects,
+        &state.outcomes,
     );
     // Status
     let mut waiting_for = master.waiting_for();
@@ -311,19 +318,19 @@ fn stages<E>(
         backup: &backup,
         waiting_for,
     };
-    memory.status.exhaustion.update(now.seen);
-    let mut status = status::status(now, &decisions, memory);
+    state.status.exhaustion.update(now.observed);
+    let mut status = status::status(now, &decisions, state);
     status.maintenance = maintenance::plan(now, !writes.behind.is_empty(), &growth, &mut status);
-    remedy::adapt(now.wanted, &mut status);
-    status::failover::remember(now, &mut memory.status);
+    remedy::adapt(now.desired, &mut status);
+    status::failover::remember(now, &mut state.status);
 
     // Steps: what routes clients comes first.
-    let renewals = renewal::steps(now, &writes.changes, &mut memory.objects);
+    let renewals = renewal::steps(now, &writes.changes, &mut state.objects);
     let mut steps = master::redirect::steps(now);
     steps.extend(writes.changes.slices);
     steps.extend(one_pod::delay_stop(now));
     steps.extend(
-        shard::start::label(now, &mut memory.master)
+        shard::start::label(now, &mut state.master)
             .into_iter()
             .chain(update.marks),
     );
@@ -333,7 +340,7 @@ fn stages<E>(
     steps.extend(config.synchronous.steps(now));
     steps.extend(timers::steps(now));
     steps.extend(master.duke_steps(now));
-    steps.extend(config.steps(now, sizing, memory));
+    steps.extend(config.steps(now, sizing, state));
     steps.extend_from_slice(master.follow.steps(now));
     steps.extend(replacement.into_iter().chain(switchover));
     // Renewals change the resource versions of pods, on which deletions are conditional.
@@ -341,13 +348,13 @@ fn stages<E>(
     steps.extend(claim_steps(now).into_iter().chain(writes.holds.dry_runs));
     steps.extend(update::reschedule_duke(
         now,
-        &mut memory.pods,
-        &mut memory.master,
+        &mut state.pods,
+        &mut state.master,
         steps.is_empty(),
     ));
     steps.extend(growth.steps);
     check(now, &steps);
-    let pause = requeue(now, &steps, &status, memory);
+    let pause = requeue(now, &steps, &status, state);
     let answers = [master.order.answer(), switched, config.rotation.answer()];
     Ok(Plan {
         steps,
@@ -359,7 +366,7 @@ fn stages<E>(
 }
 
 /// Marks and deletes the PVCs that no pod uses any more.
-fn claim_steps(now: &Situation<'_>) -> Vec<Step> {
+fn claim_steps(now: &GroupView<'_>) -> Vec<Step> {
     let mut steps =
         one_pod::release_volume(now).map_or_else(|| retained::marks(now), |it| vec![it]);
     steps.extend(pods::storage::template::unused_claims(now));
@@ -367,16 +374,16 @@ fn claim_steps(now: &Situation<'_>) -> Vec<Step> {
 }
 
 /// Whether a write would change the stored status. An older CRD may prune fields.
-fn is_due(status: &PipelineStatus, seen: &Observation, memory: &Memory) -> bool {
-    let mut unkept = memory.outcomes.unkept.iter();
-    *status != seen.status && !unkept.any(|it| it.is_futile(&seen.status, status))
+fn is_due(status: &PipelineStatus, observed: &Observation, state: &ReconcileState) -> bool {
+    let mut unkept = state.outcomes.unkept.iter();
+    *status != observed.status && !unkept.any(|it| it.is_futile(&observed.status, status))
 }
 
 fn plan_growth(
-    now: &Situation<'_>,
+    now: &GroupView<'_>,
     selection: &Selection,
     writes: &Writes,
-    memory: &mut Memory,
+    state: &mut ReconcileState,
 ) -> Growth {
     let is_rewritten = writes.stateful_set().is_some();
     let backup_bytes = master::follow::backup_bytes(now);
@@ -385,15 +392,15 @@ fn plan_growth(
         selection.size,
         is_rewritten,
         backup_bytes,
-        &mut memory.pods,
-        &memory.observations,
-        &memory.outcomes,
+        &mut state.pods,
+        &state.observations,
+        &state.outcomes,
     )
 }
 
 /// Makes every test of a plan also test that its concerns asked the mode.
-fn check(now: &Situation<'_>, steps: &[Step]) {
-    let is_allowed = |step: &Step| now.may(Change::of(&step.action, &now.wanted.names));
+fn check(now: &GroupView<'_>, steps: &[Step]) {
+    let is_allowed = |step: &Step| now.may(Change::of(&step.action, &now.desired.names));
     debug_assert!(
         steps.iter().all(is_allowed),
         "{:?} forbids one of {steps:?}",
@@ -402,7 +409,7 @@ fn check(now: &Situation<'_>, steps: &[Step]) {
 }
 
 fn render_input(
-    now: &Situation<'_>,
+    now: &GroupView<'_>,
     selection: &Selection,
     master: &Master<'_>,
     config: &Config,
@@ -442,15 +449,15 @@ fn render_input(
 
 /// The time until the next reconcile.
 fn requeue(
-    now: &Situation<'_>,
+    now: &GroupView<'_>,
     steps: &[Step],
     status: &PipelineStatus,
-    memory: &Memory,
+    state: &ReconcileState,
 ) -> Duration {
     let mut recorded = status.data_nodes.iter();
-    let is_waiting = now.seen.switchover.is_some()
-        || memory.master.departure.is_some()
-        || recorded.any(|node| seeding::record::is_awaited(now, node));
+    let is_waiting = now.observed.switchover.is_some()
+        || state.master.departure.is_some()
+        || recorded.any(|server| seeding::record::is_awaited(now, server));
     let is_at_rest = match status.phase {
         Some(Phase::Hibernated) => true,
         Some(Phase::Hibernating) => false,
@@ -458,7 +465,7 @@ fn requeue(
     };
     // The next reconcile acts on recorded decisions, and a status write does not trigger one.
     let has_decided =
-        !status.has_decisions_of(&now.seen.status) && is_due(status, now.seen, memory);
+        !status.has_decisions_of(&now.observed.status) && is_due(status, now.observed, state);
     if steps.is_empty() && is_at_rest && !has_decided {
         LATER
     } else {
@@ -471,24 +478,25 @@ fn requeue(
 /// Unless a Duke has told of a later master than the status, that is left to a whole pass: labels may be ahead of the status.
 #[must_use]
 pub fn announce(
-    wanted: &Requirements,
-    seen: &Observation,
+    desired: &Requirements,
+    observed: &Observation,
     renderer: &impl RenderSlices,
-    memory: &mut Memory,
+    state: &mut ReconcileState,
 ) -> Plan {
-    let now = Situation::of(wanted, seen);
-    let recorded = view::positive(seen.status.epoch);
+    let now = GroupView::of(desired, observed);
+    let recorded = view::positive(observed.status.epoch);
     let mut steps = Vec::new();
-    let is_managed = halt::unsupported_pods(wanted, seen).is_none();
+    let is_managed = halt::unsupported_pods(desired, observed).is_none();
     if is_managed && now.agreed.is_some_and(|agreed| agreed.epoch > recorded) {
         let slices = renderer.render_slices(&roles::endpoints(&now));
         steps = master::redirect::steps(&now);
-        steps.extend(objects::changes(slices, seen, &mut memory.objects, &memory.outcomes).slices);
+        steps
+            .extend(objects::changes(slices, observed, &mut state.objects, &state.outcomes).slices);
         steps.extend(roles::label(&now));
     }
     Plan {
         steps,
-        status: status::announced(&now, memory),
+        status: status::announced(&now, state),
         figures: None,
         requeue: Duration::ZERO,
         answers: Vec::new(),

@@ -7,11 +7,11 @@ use tracing::{debug, info, warn};
 
 use super::{
     apply::{Error, Executor},
-    memory::Unkept,
     plan::{
         Plan,
         step::{Step, answer::OrderAnswer},
     },
+    state::Unkept,
 };
 use crate::{
     api::PipelineStatus,

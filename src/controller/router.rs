@@ -26,14 +26,14 @@ use super::{
     desired_state::DesiredState,
     driver::{self, Reconciler, Services},
     group,
-    memory::Memory,
     observe::{Answer, Observation, observe_dukes},
     pass::{listen, served},
     plan::{
-        input::view::Situation,
+        input::view::GroupView,
         route::{self, Route},
     },
     report,
+    state::ReconcileState,
 };
 use crate::{
     api::{Pipeline, label},
@@ -118,7 +118,7 @@ impl Reconciler for Router {
         }
         let _turn = self.0.unresponsive_turns.acquire().await;
         let pause = Box::pin(check(key, &self.0, &group)).await?;
-        group.memory().outcomes.failed_passes = 0;
+        group.state().outcomes.failed_passes = 0;
         Ok(pause.map_or_else(Action::await_change, Action::requeue))
     }
 
@@ -158,19 +158,23 @@ async fn check(
         &mut group.passwords(),
         &mut group.certificates(),
     );
-    let (wanted, credentials) = match &desired {
-        Ok(valid) => (&valid.wanted, &valid.credentials),
-        Err(invalid) => (&invalid.wanted, &invalid.credentials),
+    let (requirements, credentials) = match &desired {
+        Ok(valid) => (&valid.requirements, &valid.credentials),
+        Err(invalid) => (&invalid.requirements, &invalid.credentials),
     };
     let Some(credentials) = credentials else {
         return Ok(None);
     };
-    let is_agreed = |seen: &Observation| route::is_agreed(&Situation::of(wanted, seen));
-    let seen = observe_dukes(caches, pipeline, credentials, is_agreed).await;
-    listen(key, context, &seen, Some(credentials));
-    let (now, begun) = (Situation::of(wanted, &seen), progress(group).begun);
+    let is_agreed =
+        |observed: &Observation| route::is_agreed(&GroupView::of(requirements, observed));
+    let observed = observe_dukes(caches, pipeline, credentials, is_agreed).await;
+    listen(key, context, &observed, Some(credentials));
+    let (now, begun) = (
+        GroupView::of(requirements, &observed),
+        progress(group).begun,
+    );
     if !route::is_agreed(&now) {
-        let is_silent = seen
+        let is_silent = observed
             .dukes
             .iter()
             .any(|it| matches!(it.answer, Answer::Missing(_)));
@@ -233,7 +237,12 @@ pub(super) async fn write(
         .unwrap_or_default();
     Box::pin(executor.write_status("WriteStatus", &route.status, version)).await?;
     // These steps only save clients a second, and the executor logs a failure.
-    Box::pin(executor.execute(&route.redirects, &mut Memory::default(), Instant::now())).await;
+    Box::pin(executor.execute(
+        &route.redirects,
+        &mut ReconcileState::default(),
+        Instant::now(),
+    ))
+    .await;
     let owner = Owner::of(pipeline);
     let routed = redirect(
         &Writer {

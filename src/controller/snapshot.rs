@@ -22,7 +22,7 @@ const LIFETIME: i64 = 30 * 60;
 
 pub(super) struct Snapshot {
     pub(super) basis: Basis,
-    pub(super) wanted: Requirements,
+    pub(super) requirements: Requirements,
     pub(super) questions: Questions,
     /// With the outline of the objects.
     pub(super) cached: Cached,

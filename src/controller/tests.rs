@@ -16,11 +16,10 @@ use super::{
     Context, Groups, NamespacedName,
     apply::Executor,
     desired_state::passwords::KnownPasswords,
-    group,
-    memory::Memory,
-    pass,
+    group, pass,
     plan::step::{Action, ApiRequest, Removal, Step},
     resolve::Defaults,
+    state::ReconcileState,
 };
 use crate::{
     kubernetes::{backoff, store::Caches},
@@ -186,7 +185,7 @@ async fn an_operator_that_starts_anew_writes_nothing() {
 async fn survives(fault: Fault) {
     let reference = cluster(&json!({}));
     settle(&operator(&reference), &reference).await;
-    let wanted = end_state(&reference);
+    let desired = end_state(&reference);
     for index in 0..reference.requests().len() {
         let api = cluster(&json!({}));
         api.fail(index, fault);
@@ -199,7 +198,7 @@ async fn survives(fault: Fault) {
         settle(&operator(&api), &api).await;
         assert_eq!(
             end_state(&api),
-            wanted,
+            desired,
             "after {fault:?} at request {index}"
         );
         if let Some(password) = password {
@@ -228,7 +227,7 @@ async fn a_lost_answer_anywhere_changes_nothing_in_the_end() {
 async fn an_operator_that_sees_the_past_breaks_nothing() {
     let reference = cluster(&json!({}));
     settle(&operator(&reference), &reference).await;
-    let wanted = end_state(&reference);
+    let desired = end_state(&reference);
     let past = cluster(&json!({}));
     let api = cluster(&json!({}));
     settle(&operator(&api), &api).await;
@@ -243,7 +242,7 @@ async fn an_operator_that_sees_the_past_breaks_nothing() {
         "its status is of the past"
     );
     settle(&operator(&api), &api).await;
-    assert_eq!(end_state(&api), wanted);
+    assert_eq!(end_state(&api), desired);
     assert_eq!(api.objects()[SECRET]["data"]["operator"], password);
 }
 
@@ -252,14 +251,14 @@ async fn what_somebody_changed_is_put_back_once() {
     let api = cluster(&json!({}));
     settle(&operator(&api), &api).await;
     let path = "/apis/apps/v1/namespaces/tea/statefulsets/pipeline-oolong";
-    let wanted = api.objects()[path]["spec"].clone();
+    let desired = api.objects()[path]["spec"].clone();
     let image = "/spec/template/spec/containers/0/image";
     api.edit(path, |object| {
         *object.pointer_mut(image).unwrap() = json!("odd:1");
     });
     let before = api.requests().len();
     settle(&operator(&api), &api).await;
-    assert_eq!(api.objects()[path]["spec"], wanted);
+    assert_eq!(api.objects()[path]["spec"], desired);
     let writes = api.requests()[before..]
         .iter()
         .filter(|line| line.ends_with(path))
@@ -272,18 +271,18 @@ async fn what_could_not_be_put_back_is_tried_again() {
     let api = cluster(&json!({}));
     settle(&operator(&api), &api).await;
     let path = "/api/v1/namespaces/tea/services/pipeline-oolong";
-    let wanted = api.objects()[path]["spec"].clone();
+    let desired = api.objects()[path]["spec"].clone();
     api.edit(path, |object| object["spec"]["type"] = json!("NodePort"));
     let context = operator(&api);
     api.fail(api.requests().len(), Fault::Refused);
     pass(&key(), &context).await.unwrap_err();
     group(&context.groups, &key())
-        .memory()
+        .state()
         .outcomes
         .refusals
         .clear();
     settle(&context, &api).await;
-    assert_eq!(api.objects()[path]["spec"], wanted);
+    assert_eq!(api.objects()[path]["spec"], desired);
 }
 
 #[tokio::test]
@@ -348,10 +347,10 @@ async fn a_former_master_that_keeps_its_label_keeps_others_from_theirs_only() {
     ];
     let context = operator(&api);
     let executor = executor(&context);
-    let (mut memory, at) = (Memory::default(), Instant::now());
+    let (mut state, at) = (ReconcileState::default(), Instant::now());
     for _ in 0..2 {
         // Also while the refused request waits to be sent again.
-        executor.execute(&steps, &mut memory, at).await;
+        executor.execute(&steps, &mut state, at).await;
     }
     let counts = [0, 1, 2].map(|ordinal| api.count(&path(ordinal)));
     assert_eq!(counts, [1, 0, 2]);
@@ -389,9 +388,9 @@ async fn a_pod_is_not_taken_beside_one_that_somebody_else_takes() {
     let steps = [Step::new(action, "it runs an outdated revision")];
     let context = operator(&api);
     let executor = executor(&context);
-    let (mut memory, at) = (Memory::default(), Instant::now());
+    let (mut state, at) = (ReconcileState::default(), Instant::now());
     api.refuse_evictions(EvictionRefusal::BudgetSpent);
-    let refused = executor.execute(&steps, &mut memory, at).await;
+    let refused = executor.execute(&steps, &mut state, at).await;
     let [error] = &*refused.errors else {
         panic!("{refused:?}");
     };
@@ -400,7 +399,7 @@ async fn a_pod_is_not_taken_beside_one_that_somebody_else_takes() {
     // Nobody else can take one then.
     api.refuse_evictions(EvictionRefusal::TwoBudgets);
     let later = at + backoff::STALE * 2;
-    let taken = executor.execute(&steps, &mut memory, later).await;
+    let taken = executor.execute(&steps, &mut state, later).await;
     assert_eq!(taken.done.len(), 1);
     assert!(!api.objects().contains_key(path));
 }

@@ -104,16 +104,16 @@ pub(super) struct Executor<'a> {
     pub(super) parents: &'a Cache<Guarded>,
     pub(super) recorder: &'a Recorder,
     pub(super) metrics: &'a Metrics,
-    pub(super) seen: &'a Observation,
+    pub(super) observed: &'a Observation,
 }
 
 impl Executor<'_> {
     /// `notes` get those of the plan once its commands have succeeded.
     pub(super) async fn carry_out(&self, plan: &Plan, notes: &mut Notes) -> Result<(), Error> {
-        let shared = &self.seen.shared;
+        let shared = &self.observed.shared;
         let objects = [&shared.create, &shared.update, &shared.delete];
         let has_objects = plan.writes_shared && objects.iter().any(|it| !it.is_empty());
-        let mut parent = self.seen.parent.clone();
+        let mut parent = self.observed.parent.clone();
         let is_news = parent.status.as_ref() != Some(&plan.status);
         if is_news {
             parent = self.write_status(parent, plan.status.clone()).await?;
@@ -165,7 +165,7 @@ impl Executor<'_> {
     }
 
     fn namespace(&self) -> &str {
-        let namespace = self.seen.parent.metadata.namespace.as_deref();
+        let namespace = self.observed.parent.metadata.namespace.as_deref();
         namespace.unwrap_or_default()
     }
 
@@ -177,7 +177,7 @@ impl Executor<'_> {
         info!(reason = notice.reason.as_str(), "{}", notice.note);
         let sink = EventSink {
             recorder: self.recorder,
-            subject: self.seen.parent.object_ref(&()),
+            subject: self.observed.parent.object_ref(&()),
         };
         let kind = if notice.reason.row().event == Event::Normal {
             EventType::Normal
@@ -217,7 +217,7 @@ impl Executor<'_> {
     }
 
     async fn write_shared(&self) -> Result<(), Error> {
-        let meta = &self.seen.parent.metadata;
+        let meta = &self.observed.parent.metadata;
         let writer = Writer {
             client: self.client,
             caches: self.caches,
@@ -227,7 +227,7 @@ impl Executor<'_> {
                 uid: meta.uid.as_deref().unwrap_or_default(),
             },
         };
-        let shared = &self.seen.shared;
+        let shared = &self.observed.shared;
         for object in &shared.update {
             writer.apply(object).await.map_err(refused(&object.id()))?;
         }
@@ -283,7 +283,7 @@ impl Executor<'_> {
                 cache.forget(self.namespace(), shard);
             }
             Write::Switchover { shard, pod } => {
-                let at = self.seen.now.to_string();
+                let at = self.observed.now.to_string();
                 let patch = annotate(json!({ label::SWITCHOVER_TO: pod, SPREAD_AT: at }));
                 let marked = pipelines.patch(shard, &managed(), &patch).await?;
                 cache.remember_changed(DeserializeGuard(Ok(marked)));
@@ -297,7 +297,7 @@ impl Executor<'_> {
                 unless_gone(claims.delete(claim, &with_uid(uid)).await)?;
             }
             Write::RemoveDecision => {
-                let name = self.seen.parent.name_any();
+                let name = self.observed.parent.name_any();
                 let patch = annotate(json!({ SLOT_OWNER: null }));
                 let cleared = self.parents().patch(&name, &managed(), &patch).await?;
                 self.parents.remember_changed(DeserializeGuard(Ok(cleared)));
@@ -307,14 +307,14 @@ impl Executor<'_> {
     }
 
     fn shard(&self, index: u16) -> Result<Shard, Error> {
-        let pipeline = self.seen.shards.get(&index);
+        let pipeline = self.observed.shards.get(&index);
         let shard = pipeline.and_then(|pipeline| Shard::of(pipeline, self.caches));
         shard.ok_or(Error::Changed)
     }
 
     /// Connects to the master that the plan is based on.
     async fn master(&self, index: u16) -> Result<Connection, Error> {
-        let pod = &self.seen.master(index).ok_or(Error::Changed)?.pod;
+        let pod = &self.observed.master(index).ok_or(Error::Changed)?.pod;
         let opened = self.shard(index)?.open(pod).await;
         Ok(opened.ok_or(Error::Changed)??)
     }

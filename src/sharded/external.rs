@@ -22,11 +22,11 @@ use crate::{
 type Shortcoming = (Reason, String);
 
 impl Exposure {
-    pub(super) fn of(seen: &Observation, caches: &Caches) -> Self {
-        if !is_asked_for(seen) {
+    pub(super) fn of(observed: &Observation, caches: &Caches) -> Self {
+        if !is_asked_for(observed) {
             return Self::default();
         }
-        let namespace = seen.parent.namespace().unwrap_or_default();
+        let namespace = observed.parent.namespace().unwrap_or_default();
         let services = |owner: &str| -> Vec<Arc<Service>> {
             let mut all = caches.services.of_pipeline(&namespace, owner);
             all.retain(|it| {
@@ -36,8 +36,8 @@ impl Exposure {
             });
             all
         };
-        let own = services(&seen.parent.name_any());
-        let shards = || seen.shards.values().map(Pipeline::name_any);
+        let own = services(&observed.parent.name_any());
+        let shards = || observed.shards.values().map(Pipeline::name_any);
         let of_shards: Vec<_> = shards().map(|it| services(&it)).collect();
         let all = own.iter().chain(of_shards.iter().flatten());
         let endpoint = own.iter().find_map(|it| endpoint(it));
@@ -59,13 +59,16 @@ impl Exposure {
     }
 }
 
-fn is_asked_for(seen: &Observation) -> bool {
-    seen.parent.spec.template.networking.external.is_some()
+fn is_asked_for(observed: &Observation) -> bool {
+    observed.parent.spec.template.networking.external.is_some()
 }
 
 /// Why clients outside the cluster cannot reach a shard, if the spec asks for that.
-pub(super) fn of_shard(seen: &Observation, index: u16) -> Option<Shortcoming> {
-    let shard = seen.shards.get(&index).filter(|_| is_asked_for(seen))?;
+pub(super) fn of_shard(observed: &Observation, index: u16) -> Option<Shortcoming> {
+    let shard = observed
+        .shards
+        .get(&index)
+        .filter(|_| is_asked_for(observed))?;
     let mut conditions = shard.status.iter().flat_map(|it| &it.conditions);
     let name = shard.name_any();
     let Some(exposed) = conditions.find(|it| it.type_ == ConditionType::Exposed.as_str()) else {
@@ -80,9 +83,9 @@ pub(super) fn of_shard(seen: &Observation, index: u16) -> Option<Shortcoming> {
     (exposed.status != "True").then_some((reason.unwrap_or(Reason::NotYet), message))
 }
 
-fn of_seed(seen: &Observation) -> Option<Shortcoming> {
-    let exposure = &seen.shared.exposure;
-    let name = Target::Master.service(&Names::new(&seen.parent.name_any()));
+fn of_seed(observed: &Observation) -> Option<Shortcoming> {
+    let exposure = &observed.shared.exposure;
+    let name = Target::Master.service(&Names::new(&observed.parent.name_any()));
     match &exposure.seed {
         Some(endpoint) => exposure.is_seed_uncovered.then(|| {
             let message = format!(
@@ -101,13 +104,16 @@ fn of_seed(seen: &Observation) -> Option<Shortcoming> {
 }
 
 /// The condition `Exposed`, if the spec asks for external access. An invalid spec has none.
-pub(super) fn verdict(seen: &Observation) -> Option<Verdict> {
-    if !is_asked_for(seen) || seen.invalid.is_some() {
+pub(super) fn verdict(observed: &Observation) -> Option<Verdict> {
+    if !is_asked_for(observed) || observed.invalid.is_some() {
         return None;
     }
-    let of_shards = seen.shards.keys().filter_map(|it| of_shard(seen, *it));
+    let of_shards = observed
+        .shards
+        .keys()
+        .filter_map(|it| of_shard(observed, *it));
     // The other shards wait for the one whose load balancer is pending.
-    let all = of_shards.chain(of_seed(seen));
+    let all = of_shards.chain(of_seed(observed));
     let shortcoming = all.min_by_key(|(reason, _)| *reason != Reason::AddressPending);
     let truth = shortcoming.is_none().into();
     let exposed = || "the seed and all data pods have an external address".to_owned();

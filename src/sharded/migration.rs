@@ -224,7 +224,10 @@ impl Shard {
             access: ShardAccess::of(pipeline, caches)?,
             addresses: addresses.collect(),
             master: status.master.clone(),
-            has_volumes: status.data_nodes.iter().any(|node| node.claim.is_some()),
+            has_volumes: status
+                .data_nodes
+                .iter()
+                .any(|server| server.claim.is_some()),
         })
     }
 

@@ -41,7 +41,7 @@ pub(super) fn objects(
 ) -> Observation {
     let (namespace, name) = (parent.namespace().unwrap_or_default(), parent.name_any());
     let (parent, applied, objection) = super::defaults::effective(parent, caches);
-    let mut seen = Observation {
+    let mut observed = Observation {
         now: Timestamp::now(),
         parent,
         defaults: applied,
@@ -61,49 +61,50 @@ pub(super) fn objects(
         notes: Notes::default(),
     };
     for index in 0..SHARDS_MAX {
-        let shard = seen.shard_name(index);
+        let shard = observed.shard_name(index);
         let pods = caches.pods.of_pipeline(&namespace, &shard);
         if let Some(found) = caches.pipelines.get(&namespace, &shard) {
             match found.0.as_ref().ok().filter(|it| is_shard_of(it, &name)) {
-                Some(pipeline) => drop(seen.shards.insert(index, pipeline.clone())),
-                None => seen.taken.push(index),
+                Some(pipeline) => drop(observed.shards.insert(index, pipeline.clone())),
+                None => observed.taken.push(index),
             }
         } else if let Some(pod) = departing_pod(caches, &namespace, &shard, &pods) {
-            seen.old_pods.insert(index, pod);
+            observed.old_pods.insert(index, pod);
         }
-        let claims = claims(&seen.parent.spec.template, caches, &namespace, &shard);
-        seen.claims.insert(index, claims);
-        if seen.undo_pod.is_none() {
-            seen.undo_pod = undo_pod(&pods);
+        let claims = claims(&observed.parent.spec.template, caches, &namespace, &shard);
+        observed.claims.insert(index, claims);
+        if observed.undo_pod.is_none() {
+            observed.undo_pod = undo_pod(&pods);
         }
     }
-    let refusal = objection.or_else(|| standby::refusal(&seen));
-    match refusal.map_or_else(|| resolved(&seen, defaults), Err) {
+    let refusal = objection.or_else(|| standby::refusal(&observed));
+    match refusal.map_or_else(|| resolved(&observed, defaults), Err) {
         Ok((shard, mut whole)) => {
-            whole.names = whole.names.with_pod_hosts(pod_hosts(&seen, caches));
-            let exposure = Exposure::of(&seen, caches);
+            whole.names = whole.names.with_pod_hosts(pod_hosts(&observed, caches));
+            let exposure = Exposure::of(&observed, caches);
             whole.names = whole.names.with_external_hosts(exposure.hosts.clone());
             if let Some(external) = &mut whole.external {
                 external.endpoints.extend(exposure.seed.clone());
             }
             whole.external.take_if(|_| !exposure.allows_seed);
-            seen.shared = shared::changes(&seen, &whole, caches, certificates);
-            seen.shared.exposure = exposure;
-            seen.warnings = compatibility::warnings(&shard.data);
+            observed.shared = shared::changes(&observed, &whole, caches, certificates);
+            observed.shared.exposure = exposure;
+            observed.warnings = compatibility::warnings(&shard.data);
             let pods = stateful_set(&shard).spec.template.metadata;
-            seen.pod_labels = pods.and_then(|it| it.labels).unwrap_or_default();
+            observed.pod_labels = pods.and_then(|it| it.labels).unwrap_or_default();
         }
-        Err(why) => seen.invalid = Some(why),
+        Err(why) => observed.invalid = Some(why),
     }
-    seen
+    observed
 }
 
 /// The hostnames for the shared certificate. It gets those of an added shard or replica before the pod exists.
-fn pod_hosts(seen: &Observation, caches: &Caches) -> Vec<String> {
-    let (meta, template) = (&seen.parent.metadata, &seen.parent.spec.template);
-    let is_needed = |index: &u16| *index < seen.desired_shards() || seen.shards.contains_key(index);
+fn pod_hosts(observed: &Observation, caches: &Caches) -> Vec<String> {
+    let (meta, template) = (&observed.parent.metadata, &observed.parent.spec.template);
+    let is_needed =
+        |index: &u16| *index < observed.desired_shards() || observed.shards.contains_key(index);
     let shards = (0..SHARDS_MAX).filter(|it| template.tls.is_some() && is_needed(it));
-    let names = shards.map(|index| Names::new(&seen.shard_name(index)));
+    let names = shards.map(|index| Names::new(&observed.shard_name(index)));
     names
         .flat_map(|names| hostnames::of_pods(&names, meta, template, caches))
         .collect()
@@ -171,10 +172,10 @@ fn claims(template: &PipelineSpec, caches: &Caches, namespace: &str, shard: &str
 }
 
 /// Resolves the template as a shard, and then under the parent's name for the shared objects.
-fn resolved(seen: &Observation, defaults: &Defaults) -> Result<(Resolved, Resolved), String> {
-    let mut whole = Pipeline::new("", seen.parent.spec.template.clone());
-    whole.metadata = seen.parent.metadata.clone();
-    whole.spec.pipeline.image = Some(shards::image(seen));
+fn resolved(observed: &Observation, defaults: &Defaults) -> Result<(Resolved, Resolved), String> {
+    let mut whole = Pipeline::new("", observed.parent.spec.template.clone());
+    whole.metadata = observed.parent.metadata.clone();
+    whole.spec.pipeline.image = Some(shards::image(observed));
     let check = |pipeline: &Pipeline| {
         resolve(pipeline, defaults).map_err(|invalid| {
             let problems = invalid.problems.iter().map(|problem| {
@@ -184,7 +185,7 @@ fn resolved(seen: &Observation, defaults: &Defaults) -> Result<(Resolved, Resolv
             problems.collect::<Vec<_>>().join("; ")
         })
     };
-    Ok((check(&shards::sample(seen))?, check(&whole)?))
+    Ok((check(&shards::sample(observed))?, check(&whole)?))
 }
 
 /// Lists the policies that the caches omit.
@@ -196,10 +197,10 @@ pub(super) async fn policies(client: &Client, namespace: &str) -> Policies {
 }
 
 /// The shards of a step by the node IDs of their servers.
-fn identities(seen: &Observation, step: &MigrationStep) -> BTreeMap<String, u16> {
+fn identities(observed: &Observation, step: &MigrationStep) -> BTreeMap<String, u16> {
     let mut all = BTreeMap::new();
     for index in [step.source, step.target] {
-        let status = seen
+        let status = observed
             .shards
             .get(&index)
             .and_then(|it| it.status.as_ref()?.shard.as_ref());
@@ -211,16 +212,18 @@ fn identities(seen: &Observation, step: &MigrationStep) -> BTreeMap<String, u16>
 
 /// Puts the questions to the servers. A server that does not answer is left out.
 pub(super) async fn servers(
-    seen: &Observation,
+    observed: &Observation,
     questions: &[Question],
     caches: &Caches,
 ) -> BTreeMap<u16, Vec<Server>> {
     let answers = questions.iter().map(|question| async move {
         let (Question::Migration(index, _) | Question::Load(index, _)) = question;
-        let shard = Shard::of(seen.shards.get(index)?, caches)?;
+        let shard = Shard::of(observed.shards.get(index)?, caches)?;
         let servers = match question {
             Question::Migration(_, step) => {
-                shard.servers(&step.slots, &identities(seen, step)).await
+                shard
+                    .servers(&step.slots, &identities(observed, step))
+                    .await
             }
             Question::Load(_, slots) => shard.loaded_master(slots).await.into_iter().collect(),
         };
@@ -252,13 +255,13 @@ mod tests {
         let (service, _handle) = tower_test::mock::pair::<Request<Body>, Response<Body>>();
         let caches = Caches::of(Client::new(service, "tea"), |_| b"[]".to_vec());
         let created = || {
-            let seen = objects(
+            let observed = objects(
                 &parent,
                 &caches,
                 &Defaults::default(),
                 &mut Known::default(),
             );
-            seen.shared.create
+            observed.shared.create
         };
         let seed = || {
             let mut all = created().into_iter();
@@ -350,8 +353,8 @@ mod tests {
                 } },
             });
             let parent = ShardedPipeline::decode_value(&parent).unwrap();
-            let seen = objects(&parent, &caches, &Defaults::default(), &mut known);
-            let mut created = seen.shared.create.iter();
+            let observed = objects(&parent, &caches, &Defaults::default(), &mut known);
+            let mut created = observed.shared.create.iter();
             let bundle = created.find_map(|it| Bundle::read(it.downcast()?)).unwrap();
             let lacking = certificate::missing_names(&bundle.certificate, &hosts);
             assert_eq!(lacking, hosts[hosts.len() - missing..]);

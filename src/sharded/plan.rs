@@ -46,35 +46,35 @@ const CUTTING_OVER: Duration = Duration::from_millis(20);
 const ROUNDING: Duration = Duration::from_secs(1);
 
 /// What [`plan`] needs to know from the servers.
-pub(super) fn questions(seen: &Observation) -> Vec<Question> {
-    let status = seen.parent.status.as_ref();
-    status.map_or_else(Vec::new, |status| reshard::questions(seen, status))
+pub(super) fn questions(observed: &Observation) -> Vec<Question> {
+    let status = observed.parent.status.as_ref();
+    status.map_or_else(Vec::new, |status| reshard::questions(observed, status))
 }
 
-pub(super) fn plan(seen: &Observation) -> Plan {
+pub(super) fn plan(observed: &Observation) -> Plan {
     let mut plan = Plan {
-        status: seen.parent.status.clone().unwrap_or_default(),
-        notes: seen.notes.clone(),
+        status: observed.parent.status.clone().unwrap_or_default(),
+        notes: observed.notes.clone(),
         ..Plan::default()
     };
     let mut findings = Findings {
-        invalid: seen.invalid.clone(),
+        invalid: observed.invalid.clone(),
         ..Findings::default()
     };
     let had_map = plan.status.slot_map.is_some();
-    if !had_map && record::has_garbage(seen) {
+    if !had_map && record::has_garbage(observed) {
         findings.pending =
             Some("waiting for the deletion of the shards of a previous ShardedPipeline");
-    } else if let Err(why) = slot_map(seen, &mut plan) {
+    } else if let Err(why) = slot_map(observed, &mut plan) {
         findings.invalid.get_or_insert(why);
     } else {
         if had_map {
-            findings.resharding = reshard::plan(seen, &mut plan);
+            findings.resharding = reshard::plan(observed, &mut plan);
         } else {
             findings.pending = Some("creating the shards");
         }
-        loss::track(seen, &mut plan);
-        objects(seen, &mut findings, &mut plan);
+        loss::track(observed, &mut plan);
+        objects(observed, &mut findings, &mut plan);
     }
     // It is removed only after the status has recorded the decision, and must not decide a later cut-over.
     let step = plan
@@ -83,30 +83,35 @@ pub(super) fn plan(seen: &Observation) -> Plan {
         .as_ref()
         .and_then(|it| it.step.as_ref());
     let is_open = step.is_some_and(|step| step.stage == StepStage::CuttingOver);
-    if !is_open && seen.parent.annotations().contains_key(SLOT_OWNER) {
+    if !is_open && observed.parent.annotations().contains_key(SLOT_OWNER) {
         plan.writes.push(Write::RemoveDecision);
     }
-    status::complete(seen, &findings, &mut plan);
-    plan.requeue = requeue(seen, &findings, &plan);
+    status::complete(observed, &findings, &mut plan);
+    plan.requeue = requeue(observed, &findings, &plan);
     plan
 }
 
 /// Gives a new `ShardedPipeline` its map: a recovered one, that of a restore, or an even one.
-fn slot_map(seen: &Observation, plan: &mut Plan) -> Result<(), String> {
-    let (now, shards) = (Time(seen.now), seen.pipelines());
+fn slot_map(observed: &Observation, plan: &mut Plan) -> Result<(), String> {
+    let (now, shards) = (Time(observed.now), observed.pipelines());
     let status = &mut plan.status;
     if status.slot_map.is_some() {
-        status.restore = backup::restore(&seen.parent, &shards, false);
-        standby::advance(seen, status);
+        status.restore = backup::restore(&observed.parent, &shards, false);
+        standby::advance(observed, status);
     } else {
-        if let Some(why) = seen.invalid.as_ref().or(seen.shared.blocked.as_ref()) {
+        if let Some(why) = observed
+            .invalid
+            .as_ref()
+            .or(observed.shared.blocked.as_ref())
+        {
             return Err(why.clone());
         }
-        let recovered = record::recover(seen)?.filter(|it| it.standby != Some(StandbyData::Empty));
-        status.standby = standby::begin(seen, recovered.as_ref());
+        let recovered =
+            record::recover(observed)?.filter(|it| it.standby != Some(StandbyData::Empty));
+        status.standby = standby::begin(observed, recovered.as_ref());
         let has_own_data = recovered.is_some() && status.standby.is_none();
         // Only data that was restored completely has a map, so a manifest may keep its `bootstrap`.
-        let restore = backup::restore(&seen.parent, &shards, recovered.is_some());
+        let restore = backup::restore(&observed.parent, &shards, recovered.is_some());
         status.restore = restore.filter(|_| recovered.is_none() && status.standby.is_none());
         if let Some(record) = &recovered {
             let note = format!(
@@ -117,12 +122,12 @@ fn slot_map(seen: &Observation, plan: &mut Plan) -> Result<(), String> {
                 .push(Notice::new(Reason::SlotMapRecovered, note));
         }
         let even = || Record {
-            shards: layout::even(seen.desired_shards()),
+            shards: layout::even(observed.desired_shards()),
             ..Record::default()
         };
         recovered.unwrap_or_else(even).install(status, &now);
         if has_own_data {
-            status.data_holders = loss::missing(seen, status);
+            status.data_holders = loss::missing(observed, status);
         }
     }
     let restore = status.restore.as_ref().filter(|it| it.is_under_way());
@@ -136,29 +141,29 @@ fn slot_map(seen: &Observation, plan: &mut Plan) -> Result<(), String> {
     Ok(())
 }
 
-fn objects(seen: &Observation, findings: &mut Findings, plan: &mut Plan) {
-    if seen.invalid.is_none() {
-        plan.status.image = Some(shards::image(seen));
-        plan.status.defaults.clone_from(&seen.defaults);
+fn objects(observed: &Observation, findings: &mut Findings, plan: &mut Plan) {
+    if observed.invalid.is_none() {
+        plan.status.image = Some(shards::image(observed));
+        plan.status.defaults.clone_from(&observed.defaults);
     }
     plan.writes_shared = true;
-    let changes = shards::changes(seen, &plan.status, &plan.deleted);
+    let changes = shards::changes(observed, &plan.status, &plan.deleted);
     plan.writes.extend(changes.writes);
-    findings.blocked = changes.blocked.or_else(|| seen.shared.blocked.clone());
-    if changes.is_behind || seen.shared.is_behind {
+    findings.blocked = changes.blocked.or_else(|| observed.shared.blocked.clone());
+    if changes.is_behind || observed.shared.is_behind {
         findings.pending.get_or_insert("applying the spec");
-    } else if seen.shards.values().any(spread::is_switching) {
+    } else if observed.shards.values().any(spread::is_switching) {
         findings.pending.get_or_insert("switching a master over");
     } else if findings.resharding.is_none()
-        && seen.undo_pod.is_none()
-        && let Some(switchover) = spread::switchover(seen)
+        && observed.undo_pod.is_none()
+        && let Some(switchover) = spread::switchover(observed)
     {
         plan.writes.push(switchover);
         findings.pending = Some("spreading the masters over the nodes");
     }
 }
 
-fn requeue(seen: &Observation, findings: &Findings, plan: &Plan) -> Duration {
+fn requeue(observed: &Observation, findings: &Findings, plan: &Plan) -> Duration {
     let progress = |status: &ShardedPipelineStatus| {
         (
             status.slot_map.clone(),
@@ -167,7 +172,7 @@ fn requeue(seen: &Observation, findings: &Findings, plan: &Plan) -> Duration {
         )
     };
     let is_recorded = |command: &Command| matches!(command, Command::Record(_));
-    if seen.parent.status.as_ref().map(progress) != Some(progress(&plan.status))
+    if observed.parent.status.as_ref().map(progress) != Some(progress(&plan.status))
         || plan.commands.iter().any(is_recorded)
     {
         return Duration::ZERO;
@@ -180,7 +185,7 @@ fn requeue(seen: &Observation, findings: &Findings, plan: &Plan) -> Duration {
                 .resharding
                 .as_ref()
                 .and_then(|it| it.step.as_ref());
-            let age = step.map(|step| seen.now.duration_since(step.started_at.0));
+            let age = step.map(|step| observed.now.duration_since(step.started_at.0));
             let age = age.and_then(|age| Duration::try_from(age).ok());
             let shortest = match step.map(|step| step.stage) {
                 Some(StepStage::CuttingOver | StepStage::Moved) => CUTTING_OVER,

@@ -29,7 +29,7 @@ use crate::{
 
 /// Compares the desired objects with the live ones.
 pub(super) fn changes(
-    seen: &Observation,
+    observed: &Observation,
     resolved: &Resolved,
     caches: &Caches,
     certificates: &mut Known,
@@ -37,10 +37,10 @@ pub(super) fn changes(
     let mut live = caches.labelled(&resolved.namespace, &resolved.name);
     live.retain(|object| {
         let labels = object.meta().labels.as_ref();
-        labels.is_some_and(|all| !all.contains_key(label::PIPELINE)) || is_owned(seen, object)
+        labels.is_some_and(|all| !all.contains_key(label::PIPELINE)) || is_owned(observed, object)
     });
     let renderer = Renderer {
-        seen,
+        observed,
         resolved,
         live: &live,
     };
@@ -63,7 +63,7 @@ pub(super) fn changes(
     let is_password = |object: &Object| object.meta().name == Some(resolved.names.auth_secret());
     let unused = live
         .iter()
-        .filter(|it| is_owned(seen, it) && !is_desired(it) && !is_password(it));
+        .filter(|it| is_owned(observed, it) && !is_desired(it) && !is_password(it));
     changes.delete = unused.cloned().collect();
     for object in desired {
         match live.iter().find(|it| it.id() == object.id()) {
@@ -71,11 +71,12 @@ pub(super) fn changes(
             Some(live) => {
                 changes.is_behind |= live.hash() != object.hash();
                 let values = object.to_value().ok().zip(live.to_value().ok());
-                if values.is_none_or(|(wanted, live)| drift::difference(&wanted, &live).is_some()) {
+                if values.is_none_or(|(desired, live)| drift::difference(&desired, &live).is_some())
+                {
                     changes.update.push(object.over(live));
                 }
             }
-            None if seen.has_namesake => {
+            None if observed.has_namesake => {
                 let (id, name) = (object.id(), &resolved.name);
                 changes.blocked = Some(format!(
                     "Pipeline {name} uses the name of {id}; choose another name, or delete that Pipeline if you do not need its data"
@@ -90,13 +91,13 @@ pub(super) fn changes(
     changes
 }
 
-fn is_owned(seen: &Observation, object: &Object) -> bool {
+fn is_owned(observed: &Observation, object: &Object) -> bool {
     let mut owners = object.meta().owner_references.iter().flatten();
-    owners.any(|owner| Some(&owner.uid) == seen.parent.metadata.uid.as_ref())
+    owners.any(|owner| Some(&owner.uid) == observed.parent.metadata.uid.as_ref())
 }
 
 struct Renderer<'a> {
-    seen: &'a Observation,
+    observed: &'a Observation,
     resolved: &'a Resolved,
     live: &'a [Object],
 }
@@ -115,11 +116,15 @@ impl Renderer<'_> {
             label::SHARDED_PIPELINE.to_owned(),
             self.resolved.name.clone(),
         );
-        let mut owners = self.seen.owners();
+        let mut owners = self.observed.owners();
         // As for a Pipeline, the password and the CA live as long as the volumes.
         let names = &self.resolved.names;
         if [names.auth_secret(), names.ca_secret()].contains(&object.name_any()) {
-            let claims = self.seen.claims_of(0).iter().filter(|it| !it.is_deleted);
+            let claims = self
+                .observed
+                .claims_of(0)
+                .iter()
+                .filter(|it| !it.is_deleted);
             owners.extend(claims.map(|claim| OwnerReference {
                 api_version: "v1".to_owned(),
                 kind: "PersistentVolumeClaim".to_owned(),
@@ -138,7 +143,7 @@ impl Renderer<'_> {
         }
         let names = &self.resolved.names;
         // A deleted Secret returns with the password that clients have, which the binding repeats.
-        let first = self.seen.shards.get(&0);
+        let first = self.observed.shards.get(&0);
         let source = first.and_then(|shard| shard.spec.auth.as_ref()?.secret.as_ref());
         let is_in_use = source.is_some_and(|secret| secret.name == names.auth_secret());
         let binding = self.secret(&names.binding_secret()).filter(|_| is_in_use);
@@ -153,7 +158,7 @@ impl Renderer<'_> {
     /// The CA and the certificate, or the request to cert-manager.
     fn certificate(&self, known: &mut Known) -> Result<Vec<Object>, String> {
         let (resolved, names) = (self.resolved, &self.resolved.names);
-        let spec = self.seen.parent.spec.template.tls.as_ref();
+        let spec = self.observed.parent.spec.template.tls.as_ref();
         let Some(spec) = spec.filter(|spec| spec.secret_name.is_none()) else {
             return Ok(Vec::new());
         };
@@ -168,7 +173,7 @@ impl Renderer<'_> {
             mounted: self.secret(&names.tls_secret()),
             authority: self.secret(&names.ca_secret()),
             pods: &[],
-            now: self.seen.now,
+            now: self.observed.now,
         };
         let decision = encryption::decide(&facts, known);
         let offer = decision.wish.map(|wish| wish.offer).transpose();
@@ -209,7 +214,7 @@ impl Renderer<'_> {
             selector.remove(label::PIPELINE);
             let component = selector.get(label::COMPONENT).map(String::as_str);
             let (key, value) = if component == Some(Component::Duke.as_str()) {
-                (label::PIPELINE, self.seen.shard_name(0))
+                (label::PIPELINE, self.observed.shard_name(0))
             } else {
                 (label::SHARDED_PIPELINE, self.resolved.name.clone())
             };
@@ -221,7 +226,7 @@ impl Renderer<'_> {
     /// Takes the password and the CAs from the first shard, which knows when its servers accept them.
     fn binding(&self, caches: &Caches) -> Option<Object> {
         let resolved = self.resolved;
-        let first = Names::new(&self.seen.shard_name(0));
+        let first = Names::new(&self.observed.shard_name(0));
         let read = |name: String| caches.secrets.get(&resolved.namespace, &name);
         let Some(source) = read(first.binding_secret()) else {
             let live = self.secret(&resolved.names.binding_secret())?;

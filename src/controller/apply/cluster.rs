@@ -41,7 +41,7 @@ pub(super) async fn send(
             };
             shard::meet(connection, id, masters, port).await
         }
-        Verb::SettleSlots(wanted) => shard::settle_slots(connection, wanted).await,
+        Verb::SettleSlots(desired) => shard::settle_slots(connection, desired).await,
         Verb::TakeOver {
             expected,
             predecessors,

@@ -5,25 +5,25 @@ use std::time::Instant;
 use super::Error;
 use crate::{
     controller::{
-        memory::{AcceptedMove, Attempt, Memory, Setting},
         plan::step::{Action, ApiRequest, DukeCommand, ServerCommand, Step},
+        state::{AcceptedMove, Attempt, ReconcileState, Setting},
     },
     kubernetes::backoff::{self, Refusal},
     render::ApplicationUser,
 };
 
 /// Keeps in mind when a request to the API server may be sent again.
-fn record_refusal(memory: &mut Memory, action: &Action, error: Option<&Error>, at: Instant) {
+fn record_refusal(state: &mut ReconcileState, action: &Action, error: Option<&Error>, at: Instant) {
     /// After so many conflicts in a row it is not the watch that is late.
     const CONFLICTS_MAX: u32 = 5;
     let Some((target, content)) = action.request() else {
         return;
     };
     let Some(error) = error else {
-        memory.outcomes.refusals.remove(&target);
+        state.outcomes.refusals.remove(&target);
         return;
     };
-    let before = memory.outcomes.refusals.get(&target);
+    let before = state.outcomes.refusals.get(&target);
     let failures = before
         .filter(|refusal| refusal.content == content)
         .map_or(0, |refusal| refusal.failures)
@@ -51,37 +51,42 @@ fn record_refusal(memory: &mut Memory, action: &Action, error: Option<&Error>, a
         message: is_news.then(|| error.in_full()),
         is_foreign,
     };
-    memory.outcomes.refusals.insert(target, refusal);
+    state.outcomes.refusals.insert(target, refusal);
 }
 
 /// Keeps in mind what a step's outcome means for the next pass.
-pub(super) fn record_outcome(memory: &mut Memory, step: &Step, error: Option<&Error>, at: Instant) {
+pub(super) fn record_outcome(
+    state: &mut ReconcileState,
+    step: &Step,
+    error: Option<&Error>,
+    at: Instant,
+) {
     let Step { action, why, .. } = step;
-    record_refusal(memory, action, error, at);
+    record_refusal(state, action, error, at);
     match action {
         Action::Duke(_, DukeCommand::FailOver { from, to }) => {
-            memory.outcomes.failover_asked = Some(at);
+            state.outcomes.failover_asked = Some(at);
             if error.is_none() {
-                let before = memory.outcomes.accepted_move.take();
+                let before = state.outcomes.accepted_move.take();
                 let before = before.filter(|before| before.is_repeated_by(*from, at));
-                memory.outcomes.accepted_move = Some(AcceptedMove {
+                state.outcomes.accepted_move = Some(AcceptedMove {
                     from: *from,
                     why: why.clone(),
                     at,
                     attempts: before.map_or(0, |before| before.attempts).saturating_add(1),
                 });
             }
-            if let Some(order) = memory.master.switchover.as_mut().filter(|_| to.is_some()) {
+            if let Some(order) = state.master.switchover.as_mut().filter(|_| to.is_some()) {
                 order.asked = true;
                 order.refusal = error.map(Error::in_full);
             }
         }
-        Action::Server(node, ServerCommand::SetTls { .. }) => {
-            memory.outcomes.note_told_of_tls(*node, at)
+        Action::Server(server, ServerCommand::SetTls { .. }) => {
+            state.outcomes.note_told_of_tls(*server, at);
         }
         Action::Server(_, ServerCommand::SetUser { run_id, name, user }) => {
             let refusal = error.and_then(refused_rule);
-            record_rights(memory, Setting::of_user(run_id, name), user, refusal);
+            record_rights(state, Setting::of_user(run_id, name), user, refusal);
         }
         Action::Server(
             _,
@@ -95,16 +100,21 @@ pub(super) fn record_outcome(memory: &mut Memory, step: &Step, error: Option<&Er
                 run_id: run_id.clone(),
                 directive: directive.clone(),
             };
-            record_attempt(memory, setting, value, error);
+            record_attempt(state, setting, value, error);
         }
         Action::Api(ApiRequest::Apply(object) | ApiRequest::Create(object)) if error.is_none() => {
-            memory.objects.note_written(object.id(), object.hash());
+            state.objects.note_written(object.id(), object.hash());
         }
         Action::Api(_) | Action::Server(..) | Action::Duke(..) => {}
     }
 }
 
-fn record_attempt(memory: &mut Memory, setting: Setting, value: &str, error: Option<&Error>) {
+fn record_attempt(
+    state: &mut ReconcileState,
+    setting: Setting,
+    value: &str,
+    error: Option<&Error>,
+) {
     // A server that could not be reached, did not let us in, or has begun to load, is asked again; one that refused is not.
     let refusal = error.map(|error| words_of(error).filter(|words| !is_for_now(words)));
     if refusal != Some(None) {
@@ -112,7 +122,7 @@ fn record_attempt(memory: &mut Memory, setting: Setting, value: &str, error: Opt
             value: value.to_owned(),
             refusal: refusal.flatten(),
         };
-        memory.outcomes.attempts.insert(setting, tried);
+        state.outcomes.attempts.insert(setting, tried);
     }
 }
 
@@ -142,7 +152,7 @@ fn words_of(error: &Error) -> Option<String> {
 /// Keeps in mind which rights of a user a server does not take. That it takes others is no news of those: the former
 /// ones are told again whenever a password changes meanwhile.
 fn record_rights(
-    memory: &mut Memory,
+    state: &mut ReconcileState,
     setting: Setting,
     user: &ApplicationUser,
     refusal: Option<&str>,
@@ -150,17 +160,17 @@ fn record_rights(
     let value = user.revision();
     if let Some(words) = refusal {
         let refusal = Some(words.to_owned());
-        memory
+        state
             .outcomes
             .attempts
             .insert(setting, Attempt { value, refusal });
-    } else if memory
+    } else if state
         .outcomes
         .attempts
         .get(&setting)
         .is_some_and(|tried| tried.value == value)
     {
-        memory.outcomes.attempts.remove(&setting);
+        state.outcomes.attempts.remove(&setting);
     }
 }
 
@@ -178,7 +188,7 @@ mod tests {
     use std::net::SocketAddr;
 
     use super::*;
-    use crate::{api::access::ClientAccess, controller::memory::SwitchoverOrder};
+    use crate::{api::access::ClientAccess, controller::state::SwitchoverOrder};
 
     #[test]
     fn a_refusal_of_rights_is_kept_until_the_same_rights_are_taken() {
@@ -186,17 +196,17 @@ mod tests {
             access: ClientAccess::closed(),
             rights: rights.to_owned(),
         };
-        let (mut memory, setting) = (Memory::default(), Setting::of_user("run", "reader"));
+        let (mut state, setting) = (ReconcileState::default(), Setting::of_user("run", "reader"));
         record_rights(
-            &mut memory,
+            &mut state,
             setting.clone(),
             &user("+@raed"),
             Some("unknown"),
         );
-        record_rights(&mut memory, setting.clone(), &user("+@read"), None);
-        assert!(memory.outcomes.attempts.contains_key(&setting));
-        record_rights(&mut memory, setting.clone(), &user("+@raed"), None);
-        assert!(!memory.outcomes.attempts.contains_key(&setting));
+        record_rights(&mut state, setting.clone(), &user("+@read"), None);
+        assert!(state.outcomes.attempts.contains_key(&setting));
+        record_rights(&mut state, setting.clone(), &user("+@raed"), None);
+        assert!(!state.outcomes.attempts.contains_key(&setting));
     }
 
     #[test]
@@ -209,20 +219,15 @@ mod tests {
 
     #[test]
     fn orders_to_move_one_master_are_counted_while_they_follow_each_other() {
-        let (begun, mut memory) = (Instant::now(), Memory::default());
+        let (begun, mut state) = (Instant::now(), ReconcileState::default());
         let mut attempts = |host: u8, minutes: u32, error: Option<&Error>| {
             let from = SocketAddr::from(([10, 0, 0, host], 6379));
             let step = Step::new(
                 Action::Duke(from, DukeCommand::FailOver { from, to: None }),
                 "it has to go",
             );
-            record_outcome(
-                &mut memory,
-                &step,
-                error,
-                begun + backoff::LONGEST * minutes,
-            );
-            memory.outcomes.accepted_move.as_ref().unwrap().attempts
+            record_outcome(&mut state, &step, error, begun + backoff::LONGEST * minutes);
+            state.outcomes.accepted_move.as_ref().unwrap().attempts
         };
         let refusal = Error::NoCredentials { step: "FailOver" };
         assert_eq!(attempts(1, 0, None), 1);
@@ -234,25 +239,25 @@ mod tests {
 
     #[test]
     fn what_came_of_a_person_s_order_is_kept_in_mind() {
-        let (at, node) = (Instant::now(), SocketAddr::from(([10, 0, 0, 2], 6379)));
-        let mut memory = Memory::default();
-        memory.master.switchover = Some(SwitchoverOrder::new("pipeline-tea-1", at));
+        let (at, server) = (Instant::now(), SocketAddr::from(([10, 0, 0, 2], 6379)));
+        let mut state = ReconcileState::default();
+        state.master.switchover = Some(SwitchoverOrder::new("pipeline-tea-1", at));
         let step = |to| {
-            let action = Action::Duke(node, DukeCommand::FailOver { from: node, to });
+            let action = Action::Duke(server, DukeCommand::FailOver { from: server, to });
             Step::new(action, "it has to go")
         };
         let refusal = Error::NoCredentials { step: "FailOver" };
         let mut after = |to, error: Option<&Error>| {
-            record_outcome(&mut memory, &step(to), error, at);
-            let order = memory.master.switchover.clone().unwrap();
+            record_outcome(&mut state, &step(to), error, at);
+            let order = state.master.switchover.clone().unwrap();
             (order.asked, order.refusal.is_some())
         };
         // A roll moves the master, too.
         assert_eq!(after(None, Some(&refusal)), (false, false));
-        assert_eq!(after(Some(node), Some(&refusal)), (true, true));
-        assert_eq!(after(Some(node), None), (true, false));
-        assert_eq!(memory.outcomes.failover_asked, Some(at));
-        let accepted = memory.outcomes.accepted_move.unwrap();
-        assert_eq!((accepted.from, &*accepted.why), (node, "it has to go"));
+        assert_eq!(after(Some(server), Some(&refusal)), (true, true));
+        assert_eq!(after(Some(server), None), (true, false));
+        assert_eq!(state.outcomes.failover_asked, Some(at));
+        let accepted = state.outcomes.accepted_move.unwrap();
+        assert_eq!((accepted.from, &*accepted.why), (server, "it has to go"));
     }
 }

@@ -12,8 +12,8 @@ use super::{Error, Executor, Reply};
 use crate::{
     api::{FIELD_MANAGER, Pipeline, PipelineSpec, PipelineStatus, label},
     controller::{
-        memory::Memory,
         plan::step::{ApiRequest, Removal},
+        state::ReconcileState,
     },
     kubernetes::{
         drift::baseline::Deviations,
@@ -61,9 +61,9 @@ impl Executor<'_> {
         applied.map_err(|source| refused("Apply", &object.id().to_string(), source))
     }
 
-    async fn create(&self, object: &Object, memory: &Memory) -> Result<Deviations, Error> {
+    async fn create(&self, object: &Object, state: &ReconcileState) -> Result<Deviations, Error> {
         let target = object.id().to_string();
-        let was_foreign = memory.outcomes.is_foreign(&object.id());
+        let was_foreign = state.outcomes.is_foreign(&object.id());
         match self.writer().create(object, was_foreign).await {
             Ok(Creation::Created(rewritten)) => Ok(rewritten),
             Ok(Creation::Adopted) => Ok(Deviations::default()),
@@ -91,7 +91,7 @@ impl Executor<'_> {
     pub(super) async fn request(
         &self,
         request: &ApiRequest,
-        memory: &Memory,
+        state: &ReconcileState,
     ) -> Result<Reply, Error> {
         let (writer, step) = (self.writer(), request.name());
         let target = request.target().map_or("", |it| it.name.as_str());
@@ -105,7 +105,7 @@ impl Executor<'_> {
             } => self.adopt(object, uid, resource_version).await,
             ApiRequest::Apply(object) => return self.apply(object).await.map(Reply::Rewritten),
             ApiRequest::Create(object) => {
-                return self.create(object, memory).await.map(Reply::Rewritten);
+                return self.create(object, state).await.map(Reply::Rewritten);
             }
             ApiRequest::DeleteObject {
                 id,

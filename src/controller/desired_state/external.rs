@@ -58,7 +58,7 @@ pub(super) fn resolve(
 }
 
 /// The names of the external Services that the spec asks for.
-pub(super) fn wanted(resolved: &Resolved) -> Vec<String> {
+pub(super) fn desired(resolved: &Resolved) -> Vec<String> {
     let external = resolved.external.iter();
     let is_shard = resolved.shard.is_some();
     let targets = external.flat_map(|it| it.targets_of(is_shard, resolved.data.replicas));

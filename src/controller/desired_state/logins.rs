@@ -38,7 +38,7 @@ pub(super) struct Present<'a> {
 }
 
 /// Who may log in.
-pub(super) struct WantedLogins {
+pub(super) struct DesiredLogins {
     /// As an ordinary client.
     pub(super) clients: Decision,
     /// How applications do that.
@@ -55,7 +55,7 @@ pub(super) fn of(
     present: &Present<'_>,
     kept: &mut Option<KnownPasswords>,
     now: Timestamp,
-) -> WantedLogins {
+) -> DesiredLogins {
     let sources = sources(caches, resolved);
     let reading = |user: &str| {
         let source = sources.iter().find(|source| source.user == user);
@@ -86,13 +86,13 @@ pub(super) fn of(
     let users = resolved.users.iter().map(|user| {
         let name = &user.name;
         let mut decision = client_access::user::decide(user, reading(name), in_file.remove(name));
-        if let Some(wanted) = &mut decision.user {
-            history.admit(name, &mut wanted.access);
+        if let Some(desired) = &mut decision.user {
+            history.admit(name, &mut desired.access);
         }
         (name.clone(), decision)
     });
     let mut users = users.collect();
-    WantedLogins {
+    DesiredLogins {
         bindings: bindings::of(caches, resolved, present.passwords.rotation(), &mut users),
         login: client_access::login(&resolved.auth, &clients, generated, facts.named),
         users,

@@ -54,7 +54,7 @@ impl DesiredState {
     }
 
     fn awaits_certificate(&self, bundle: Option<&Bundle>) -> bool {
-        let wish = self.wanted.config.encryption.as_ref();
+        let wish = self.requirements.config.encryption.as_ref();
         bundle.is_none() && wish.is_some_and(|wish| wish.is_asked_for)
     }
 
@@ -62,7 +62,7 @@ impl DesiredState {
     fn user_secrets(&self, input: &RenderInput) -> Vec<Object> {
         let (resolved, bindings, tls) = (
             &self.resolved,
-            &self.wanted.credentials.bindings,
+            &self.requirements.credentials.bindings,
             input.tls.as_ref(),
         );
         let generated = bindings.generated.iter().map(|(name, passwords)| {
@@ -80,13 +80,18 @@ impl DesiredState {
 
 impl Render for DesiredState {
     fn render(&self, input: &RenderInput) -> Vec<Object> {
-        let present = &self.wanted.credentials.passwords.in_force;
+        let present = &self.requirements.credentials.passwords.in_force;
         let next = input.next_passwords.as_ref();
         let next = next.map(|next| present.at(next, &self.random, self.now));
-        let history = self.wanted.credentials.history.json();
+        let history = self.requirements.credentials.history.json();
         let tls = input.tls.as_ref();
         // Until it is known how far the group relies on TLS, Dukes start in the desired mode.
-        let goal = self.wanted.config.encryption.as_ref().map(|wish| wish.goal);
+        let goal = self
+            .requirements
+            .config
+            .encryption
+            .as_ref()
+            .map(|wish| wish.goal);
         let encryption = tls.map(|it| it.encryption).or(goal).unwrap_or_default();
         let state = State {
             passwords: next.as_ref().unwrap_or(present),

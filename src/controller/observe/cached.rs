@@ -103,9 +103,9 @@ impl Cached {
     }
 
     /// Gives an observation that was made with the outline these objects instead.
-    pub(crate) fn complete(&self, seen: &mut Observation) {
-        seen.live.clone_from(&self.live);
-        seen.master_slices.clone_from(&self.master_slices);
+    pub(crate) fn complete(&self, observed: &mut Observation) {
+        observed.live.clone_from(&self.live);
+        observed.master_slices.clone_from(&self.master_slices);
     }
 
     /// The observation at this moment, before any server is asked.
@@ -123,7 +123,7 @@ impl Cached {
         });
         let status = pipeline.status.clone().unwrap_or_default().migrated();
         let order = |annotation: &str| pipeline.annotations().get(annotation).cloned();
-        let recorded = status.data_nodes.iter().map(|node| node.uid.as_str());
+        let recorded = status.data_nodes.iter().map(|server| server.uid.as_str());
         let recorded: Vec<&str> = recorded.collect();
         Observation {
             at: Instant::now(),

@@ -58,10 +58,13 @@ impl Observation {
 
 /// Asks the agents of the servers that answered. The result is by pod uid.
 pub(crate) async fn ask(
-    seen: &Observation,
+    observed: &Observation,
     credentials: Option<&Credentials>,
 ) -> BTreeMap<String, Answer<GateReport>> {
-    let answering = seen.data.iter().filter(|pod| pod.answer.given().is_some());
+    let answering = observed
+        .data
+        .iter()
+        .filter(|pod| pod.answer.given().is_some());
     let answers = join_all(answering.map(|pod| async move {
         let read = |page: &str| serde_json::from_str(page).ok();
         let answer = agent::ask(&pod.facts, credentials, "/gate", read).await;

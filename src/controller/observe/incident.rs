@@ -85,10 +85,17 @@ pub(crate) struct Incidents(BTreeMap<String, Known>);
 
 impl Incidents {
     /// Asks the agents whose answers are out of date, and forgets pods that are gone.
-    pub(crate) async fn refresh(&mut self, seen: &Observation, credentials: Option<&Credentials>) {
+    pub(crate) async fn refresh(
+        &mut self,
+        observed: &Observation,
+        credentials: Option<&Credentials>,
+    ) {
         self.0
-            .retain(|uid, _| seen.data.iter().any(|pod| pod.facts.uid == *uid));
-        let due = seen.data.iter().filter(|pod| self.is_due(pod, seen));
+            .retain(|uid, _| observed.data.iter().any(|pod| pod.facts.uid == *uid));
+        let due = observed
+            .data
+            .iter()
+            .filter(|pod| self.is_due(pod, observed));
         let pages = join_all(due.map(|pod| async move {
             let read = |page: &str| serde_json::from_str::<Page>(page).ok();
             let asked = agent::ask(&pod.facts, credentials, "/status", read);
@@ -96,17 +103,17 @@ impl Incidents {
             (pod, answer.and_then(|answer| answer.given().cloned()))
         }));
         for (pod, page) in pages.await {
-            self.record(pod, page, seen.at);
+            self.record(pod, page, observed.at);
         }
     }
 
-    fn is_due(&self, pod: &DataPod, seen: &Observation) -> bool {
-        let is_ready = seen.status.phase == Some(Phase::Ready);
+    fn is_due(&self, pod: &DataPod, observed: &Observation) -> bool {
+        let is_ready = observed.status.phase == Some(Phase::Ready);
         let pause = if is_ready { AT_REST } else { IN_TROUBLE };
         pod.answer.given().is_some_and(|report| {
             self.0.get(&pod.facts.uid).is_none_or(|known| {
                 known.run_id.as_ref() != Some(&report.run_id)
-                    || seen.at.saturating_duration_since(known.asked) >= pause
+                    || observed.at.saturating_duration_since(known.asked) >= pause
             })
         })
     }

@@ -77,10 +77,10 @@ pub(crate) fn is_resized(pod: Option<&PodSpec>, set: Option<&StatefulSet>) -> bo
 
 /// Asks the first pod's agent which stage it acts on.
 pub(crate) async fn ask_agent(
-    seen: &Observation,
+    observed: &Observation,
     credentials: Option<&Credentials>,
 ) -> Option<Stage> {
-    let pod = seen.first_pod().filter(|it| it.facts.is_running())?;
+    let pod = observed.first_pod().filter(|it| it.facts.is_running())?;
     let read = |page: &str| serde_json::from_str::<Option<Stage>>(page).ok();
     let route = format!("/{}", one_pod::KEY);
     match agent::ask(&pod.facts, credentials, &route, read).await {

@@ -32,15 +32,16 @@ impl Runs {
 }
 
 /// Whether the status has seen this very process in sync.
-pub(crate) fn was_in_sync(node: &DataNode, report: &NodeReport) -> bool {
-    node.in_sync && node.run_id.as_ref() == Some(&report.run_id)
+pub(crate) fn was_in_sync(server: &DataNode, report: &NodeReport) -> bool {
+    server.in_sync && server.run_id.as_ref() == Some(&report.run_id)
 }
 
 /// Whether a pod's server is master, and the status has not seen this process in sync.
 pub(super) fn is_new_master(status: &PipelineStatus, pod: &DataPod) -> bool {
     let report = pod.answer.given().filter(|it| it.role == Role::Master);
     report.is_some_and(|report| {
-        let is_other = |node: &DataNode| node.pod == pod.facts.name && !was_in_sync(node, report);
+        let is_other =
+            |server: &DataNode| server.pod == pod.facts.name && !was_in_sync(server, report);
         status.data_nodes.iter().any(is_other)
     })
 }

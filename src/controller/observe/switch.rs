@@ -24,9 +24,9 @@ pub(crate) async fn observe_switch(
     pool: &Pool,
     questions: &Questions,
 ) -> Observation {
-    let mut seen = read(caches, pipeline);
+    let mut observed = read(caches, pipeline);
     let credentials = questions.credentials.as_ref();
-    let (dukes, recorded) = (&seen.dukes, seen.status.epoch);
+    let (dukes, recorded) = (&observed.dukes, observed.status.epoch);
     let answers = with_retry(|limit: Duration| {
         let asked = dukes
             .iter()
@@ -34,10 +34,10 @@ pub(crate) async fn observe_switch(
         until_leader_answers(asked, recorded)
     })
     .await;
-    for (pod, answer) in seen.dukes.iter_mut().zip(answers) {
+    for (pod, answer) in observed.dukes.iter_mut().zip(answers) {
         pod.answer = answer;
     }
-    seen
+    observed
 }
 
 /// Reads the caches, and then asks the Dukes until their answers are enough.
@@ -47,8 +47,8 @@ pub(crate) async fn observe_dukes(
     credentials: &Credentials,
     is_enough: impl Fn(&Observation) -> bool,
 ) -> Observation {
-    let mut seen = read(caches, pipeline);
-    let (dukes, pool) = (seen.dukes.clone(), &Pool::default());
+    let mut observed = read(caches, pipeline);
+    let (dukes, pool) = (observed.dukes.clone(), &Pool::default());
     let mut pending = FuturesUnordered::new();
     for (index, pod) in dukes.into_iter().enumerate() {
         pending.push(async move {
@@ -59,12 +59,12 @@ pub(crate) async fn observe_dukes(
         });
     }
     while let Some((index, answer)) = pending.next().await {
-        seen.dukes[index].answer = answer;
-        if is_enough(&seen) {
+        observed.dukes[index].answer = answer;
+        if is_enough(&observed) {
             break;
         }
     }
-    seen
+    observed
 }
 
 /// Asks again with the normal limit if no Duke responded in time. One has just published the switch,

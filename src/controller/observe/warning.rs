@@ -51,16 +51,16 @@ pub struct Warning {
 
 /// Objects with which something is under way, by uid, with what people call them.
 #[must_use]
-pub fn subjects(seen: &Observation, names: &Names) -> Vec<(String, String)> {
-    let stateful_set = seen.stateful_set(names);
-    let wanted = stateful_set.and_then(|live| usize::try_from(live.spec.replicas?).ok());
-    let lacks_pods = wanted.is_some_and(|wanted| seen.data.len() < wanted);
+pub fn subjects(observed: &Observation, names: &Names) -> Vec<(String, String)> {
+    let stateful_set = observed.stateful_set(names);
+    let desired = stateful_set.and_then(|live| usize::try_from(live.spec.replicas?).ok());
+    let lacks_pods = desired.is_some_and(|desired| observed.data.len() < desired);
     let set = stateful_set
         .filter(|_| lacks_pods)
         .and_then(|live| live.metadata.uid.clone())
         .map(|uid| (uid, format!("StatefulSet/{}", names.data())));
-    let data = seen.data.iter().map(|pod| &pod.facts);
-    let dukes = seen.dukes.iter().map(|pod| &pod.facts);
+    let data = observed.data.iter().map(|pod| &pod.facts);
+    let dukes = observed.dukes.iter().map(|pod| &pod.facts);
     let starts = |facts: &&PodFacts| {
         let is_placed = facts.phase == Phase::Pending && facts.node.is_some();
         is_placed && !facts.terminating && facts.trouble.is_none()

@@ -2,13 +2,13 @@
 
 use self::{archive::Archive, jobs::Backups};
 use super::{
-    input::{mode::Activity, view::Situation},
+    input::{mode::Activity, view::GroupView},
     objects::Changes,
     step::Step,
 };
 use crate::{
     api::{BackupStatus, ConditionType, Reason, Verdict},
-    controller::memory::{BackupState, ObjectsState, Outcomes},
+    controller::state::{BackupState, ObjectsState, Outcomes},
     kubernetes::kind::Kind,
 };
 
@@ -29,7 +29,7 @@ pub(crate) struct Outcome {
 }
 
 pub(super) fn settle(
-    now: &Situation<'_>,
+    now: &GroupView<'_>,
     changes: &Changes,
     state: &mut BackupState,
     objects_state: &mut ObjectsState,
@@ -41,11 +41,11 @@ pub(super) fn settle(
         steps: lost_node::steps(now, state),
         ..Outcome::default()
     };
-    let Some(request) = &now.wanted.backup else {
+    let Some(request) = &now.desired.backup else {
         outcome.verdicts.extend(outdated::verdict(now, &[]));
         return outcome;
     };
-    let before = now.seen.status.backup.clone();
+    let before = now.observed.status.backup.clone();
     let before = before.filter(|it| it.store == request.store);
     let stored = outcome
         .status

@@ -11,10 +11,10 @@ use self::{
     synchronous::Synchronous,
 };
 use super::{
-    input::{mode::Change, view::Situation},
+    input::{mode::Change, view::GroupView},
     step::Step,
 };
-use crate::controller::memory::{ConfigState, Memory, Outcomes};
+use crate::controller::state::{ConfigState, Outcomes, ReconcileState};
 
 pub mod config_file;
 pub mod credentials;
@@ -37,7 +37,7 @@ pub(super) struct Config {
 }
 
 impl Config {
-    pub(super) fn plan(now: &Situation<'_>, state: &mut ConfigState, outcomes: &Outcomes) -> Self {
+    pub(super) fn plan(now: &GroupView<'_>, state: &mut ConfigState, outcomes: &Outcomes) -> Self {
         let settings = settings::settle(now, outcomes);
         Self {
             users: application::settle(now, outcomes),
@@ -50,15 +50,20 @@ impl Config {
     }
 
     /// The commands for running servers and Dukes.
-    pub(super) fn steps(&self, now: &Situation<'_>, sizing: &Sizing, memory: &Memory) -> Vec<Step> {
+    pub(super) fn steps(
+        &self,
+        now: &GroupView<'_>,
+        sizing: &Sizing,
+        state: &ReconcileState,
+    ) -> Vec<Step> {
         let mut steps = Vec::new();
         if now.may(Change::Settings) {
             steps.extend(self.settings.steps.iter().cloned());
-            steps.extend(sizing.steps(now, memory));
+            steps.extend(sizing.steps(now, state));
             steps.extend(credentials::steps(now, self.users.clone()));
         }
         if now.may(Change::Tls) {
-            steps.extend(settings::encryption::steps(now, memory));
+            steps.extend(settings::encryption::steps(now, state));
         }
         steps
     }

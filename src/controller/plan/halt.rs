@@ -3,7 +3,7 @@
 use super::{
     Kept, Plan, RenderSlices, check,
     config::{hostnames, rotation, settings},
-    input::{Requirements, mode::Halt, remedy, view::Situation},
+    input::{Requirements, mode::Halt, remedy, view::GroupView},
     maintenance,
     master::{self, data_loss, membership, roles, seeding, shard, switchover},
     objects::{self, external},
@@ -14,8 +14,8 @@ use super::{
 };
 use crate::{
     controller::{
-        memory::Memory,
         observe::{DukePod, Observation},
+        state::ReconcileState,
     },
     kubernetes::kind::{Kind, Object},
 };
@@ -25,24 +25,24 @@ use crate::{
 /// asks for one; nothing else is made, changed or deleted for the spec's sake.
 #[must_use]
 pub fn halt(
-    wanted: &Requirements,
-    seen: &Observation,
+    desired: &Requirements,
+    observed: &Observation,
     renderer: &impl RenderSlices,
     why: Halt<'_>,
-    memory: &mut Memory,
+    state: &mut ReconcileState,
 ) -> Plan {
-    memory.pods.admissions.forget_unused();
-    let halted = selection::halted(wanted, seen);
-    let now = Situation::of(&halted, seen);
-    shard::join::remember(&now, &mut memory.master);
-    let unsupported = unsupported_pods(wanted, seen);
+    state.pods.admissions.forget_unused();
+    let halted = selection::halted(desired, observed);
+    let now = GroupView::of(&halted, observed);
+    shard::join::remember(&now, &mut state.master);
+    let unsupported = unsupported_pods(desired, observed);
     let why = unsupported.as_deref().map_or(why, Halt::UnsupportedPods);
-    let mut status = status::halted(&now, why, memory);
-    maintenance::suspend(wanted, seen, &mut status);
+    let mut status = status::halted(&now, why, state);
+    maintenance::suspend(desired, observed, &mut status);
     remedy::adapt(&halted, &mut status);
     let steps = match why {
         Halt::UnsupportedPods(_) => Vec::new(),
-        Halt::BadSpec(_) | Halt::Deletion(_) => serve(&now, renderer, memory),
+        Halt::BadSpec(_) | Halt::Deletion(_) => serve(&now, renderer, state),
     };
     check(&now, &steps);
     let requeue = if steps.is_empty() { LATER } else { SOON };
@@ -56,22 +56,22 @@ pub fn halt(
 }
 
 /// Why this operator cannot manage the group's pods, with the remedy.
-pub(crate) fn unsupported_pods(wanted: &Requirements, seen: &Observation) -> Option<String> {
-    let data = seen.data.iter().map(|pod| &pod.facts);
+pub(crate) fn unsupported_pods(desired: &Requirements, observed: &Observation) -> Option<String> {
+    let data = observed.data.iter().map(|pod| &pod.facts);
     let data = data.filter(|it| !it.has_forwarder && !it.is_over());
     let is_unsupported = |pod: &&DukePod| pod.answer.given().is_some_and(|it| it.is_unsupported);
-    let dukes = seen
+    let dukes = observed
         .dukes
         .iter()
         .filter(is_unsupported)
         .map(|pod| &pod.facts);
-    let (pod, names) = (&data.chain(dukes).next()?.name, &wanted.names);
+    let (pod, names) = (&data.chain(dukes).next()?.name, &desired.names);
     let mut message = format!(
         "{pod} comes from a release that this operator cannot manage, so the Services will not follow a failover. \
          Install the operator of commit e3b53e21, run kubectl pipeline restart {}, and upgrade again",
         names.pipeline()
     );
-    if wanted.pods.persists && seen.data.iter().all(|it| it.facts.claim.is_some()) {
+    if desired.pods.persists && observed.data.iter().all(|it| it.facts.claim.is_some()) {
         let [set, dukes] = [names.data(), names.duke()];
         message = format!(
             "{message}. If a short outage is acceptable, the group can instead restart from its volumes: \
@@ -82,26 +82,30 @@ pub(crate) fn unsupported_pods(wanted: &Requirements, seen: &Observation) -> Opt
 }
 
 /// The steps that keep a halted group's clients and certificates working.
-fn serve(now: &Situation<'_>, renderer: &impl RenderSlices, memory: &mut Memory) -> Vec<Step> {
-    let (wanted, seen) = (now.wanted, now.seen);
+fn serve(
+    now: &GroupView<'_>,
+    renderer: &impl RenderSlices,
+    state: &mut ReconcileState,
+) -> Vec<Step> {
+    let (desired, observed) = (now.desired, now.observed);
     let kept = renderer.render_kept(&Kept {
         // What the only pod of a group keeps is in its spec.
-        budget: (wanted.data > 1).then(|| disruption::may_be_evicted(now)),
+        budget: (desired.data > 1).then(|| disruption::may_be_evicted(now)),
         duke_budget_closed: membership::may_be_evicted(now).err(),
         tls: settings::encryption::decide(now),
     });
     // A Secret that pods mount is put back.
     let is_there =
-        |object: &Object| object.kind() == Kind::Secret || seen.live.contains_key(&object.id());
+        |object: &Object| object.kind() == Kind::Secret || observed.live.contains_key(&object.id());
     let mut objects = renderer.render_slices(&roles::endpoints(now));
     objects.extend(kept.into_iter().filter(is_there));
     objects::retention::share_with_volumes(now, &mut objects);
-    let changes = objects::changes(objects, seen, &mut memory.objects, &memory.outcomes);
-    let renewals = objects::renewal::steps(now, &changes, &mut memory.objects);
+    let changes = objects::changes(objects, observed, &mut state.objects, &state.outcomes);
+    let renewals = objects::renewal::steps(now, &changes, &mut state.objects);
     let mut steps = changes.slices;
     steps.extend(roles::label(now));
     steps.extend(changes.others);
-    steps.extend(settings::encryption::steps(now, memory));
+    steps.extend(settings::encryption::steps(now, state));
     steps.extend(external::steps(now));
     steps.extend(hostnames::steps_while_halted(now));
     if !seeding::is_needed(now) {
@@ -112,9 +116,9 @@ fn serve(now: &Situation<'_>, renderer: &impl RenderSlices, memory: &mut Memory)
 }
 
 /// The answers to all orders of this moment while none is followed, for a reason that is a clause.
-fn refuse(now: &Situation<'_>, why: &str) -> Vec<OrderAnswer> {
-    let moved = now.seen.switchover.as_deref();
-    let accepted = now.seen.order.as_deref();
+fn refuse(now: &GroupView<'_>, why: &str) -> Vec<OrderAnswer> {
+    let moved = now.observed.switchover.as_deref();
+    let accepted = now.observed.order.as_deref();
     let moved = moved.map(|order| switchover::refusal(order, why));
     let accepted = accepted.map(|order| data_loss::refusal(order, why));
     let changed = rotation::refusal(now, why);

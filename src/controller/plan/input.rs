@@ -74,9 +74,9 @@ impl Requirements {
     #[must_use]
     pub fn quorum_of(&self, size: u32) -> u32 {
         let (majority, missing) = (size / 2 + 1, self.dukes.saturating_sub(size));
-        let wanted = self.master.quorum.unwrap_or(majority);
-        let most = wanted.saturating_sub(missing).max(majority);
-        wanted.min(most).clamp(1, size.max(1))
+        let desired = self.master.quorum.unwrap_or(majority);
+        let most = desired.saturating_sub(missing).max(majority);
+        desired.min(most).clamp(1, size.max(1))
     }
 }
 

@@ -4,7 +4,7 @@
 //! A new leader therefore knows of every change that has begun.
 
 use super::{
-    input::{Requirements, mode::Activity, view::Situation},
+    input::{Requirements, mode::Activity, view::GroupView},
     pods::{growth::Growth, storage::spelled},
 };
 use crate::{
@@ -22,14 +22,14 @@ type Finding = (Reason, String);
 
 /// Sets the condition, and returns `status.maintenance`. `is_behind` is whether a live workload has an outdated pod template.
 pub(super) fn plan(
-    now: &Situation<'_>,
+    now: &GroupView<'_>,
     is_behind: bool,
     growth: &Growth,
     status: &mut PipelineStatus,
 ) -> Option<Box<MaintenanceStatus>> {
-    let mut state = now.seen.status.maintenance.clone().unwrap_or_default();
+    let mut state = now.observed.status.maintenance.clone().unwrap_or_default();
     let is_shown =
-        now.wanted.maintenance.spec.is_some() && now.mode().activity != Activity::Hibernating;
+        now.desired.maintenance.spec.is_some() && now.mode().activity != Activity::Hibernating;
     let findings = [
         is_shown.then(|| (Reason::AsWanted, "no maintenance is due".to_owned())),
         update::plan(now, is_behind, status, &mut state),
@@ -42,8 +42,8 @@ pub(super) fn plan(
         condition::merge(
             conditions,
             &[verdict],
-            now.seen.spec_generation,
-            now.seen.time,
+            now.observed.spec_generation,
+            now.observed.time,
         );
     } else {
         conditions.retain(|it| it.type_ != kind.as_str());
@@ -52,12 +52,12 @@ pub(super) fn plan(
 }
 
 /// Gives up the slot of an update, because the spec is not applied.
-pub(super) fn suspend(wanted: &Requirements, seen: &Observation, status: &mut PipelineStatus) {
+pub(super) fn suspend(desired: &Requirements, observed: &Observation, status: &mut PipelineStatus) {
     if let Some(active) = status
         .maintenance
         .as_mut()
         .and_then(|it| it.update.as_mut())
     {
-        update::suspend(&Situation::of(wanted, seen), active);
+        update::suspend(&GroupView::of(desired, observed), active);
     }
 }

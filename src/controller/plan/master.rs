@@ -5,10 +5,10 @@ use self::{
     switchover::Switchover,
 };
 use super::{
-    input::{mode::Change, view::Situation},
+    input::{mode::Change, view::GroupView},
     step::Step,
 };
-use crate::controller::memory::{MasterState, Outcomes};
+use crate::controller::state::{MasterState, Outcomes};
 
 pub mod data_loss;
 pub(crate) mod follow;
@@ -32,7 +32,7 @@ pub(super) struct Master<'a> {
 }
 
 impl<'a> Master<'a> {
-    pub(super) fn plan(now: &Situation<'a>, state: &mut MasterState, outcomes: &Outcomes) -> Self {
+    pub(super) fn plan(now: &GroupView<'a>, state: &mut MasterState, outcomes: &Outcomes) -> Self {
         let mut follow = Follow::of(now);
         shard::join::remember(now, state);
         if !now.may(Change::Master) {
@@ -50,11 +50,14 @@ impl<'a> Master<'a> {
     }
 
     /// Refuses requests, which would otherwise take effect when the group wakes.
-    fn hibernating(now: &Situation<'a>, follow: Follow, state: &mut MasterState) -> Self {
+    fn hibernating(now: &GroupView<'a>, follow: Follow, state: &mut MasterState) -> Self {
         seeding::remember(now, state);
         state.switchover = None;
         let why = "the group is hibernated";
-        let (order, target) = (now.seen.order.as_deref(), now.seen.switchover.as_deref());
+        let (order, target) = (
+            now.observed.order.as_deref(),
+            now.observed.switchover.as_deref(),
+        );
         let order = order.map(|it| data_loss::refusal(it, why));
         let switchover = target.map(|it| switchover::refusal(it, why));
         Self {
@@ -66,7 +69,7 @@ impl<'a> Master<'a> {
     }
 
     /// A bootstrap, or else the membership lists, which Dukes also need to recover their state from each other.
-    pub(super) fn duke_steps(&self, now: &Situation<'_>) -> Vec<Step> {
+    pub(super) fn duke_steps(&self, now: &GroupView<'_>) -> Vec<Step> {
         match &self.seeding {
             Seeding::Steps(steps) => [shard::join::slot_steps(now), steps.clone()].concat(),
             Seeding::NotNeeded | Seeding::Waiting(_) | Seeding::Undecided(_) => lists(now),
@@ -85,7 +88,7 @@ impl<'a> Master<'a> {
 }
 
 /// The steps that bring the Dukes' membership lists up to date.
-pub(super) fn lists(now: &Situation<'_>) -> Vec<Step> {
+pub(super) fn lists(now: &GroupView<'_>) -> Vec<Step> {
     let membership = Membership::of(now).filter(|_| now.may(Change::Membership));
     let lists = membership.map(|it| it.steps(now)).unwrap_or_default();
     [shard::join::slot_steps(now), lists, shard::join::steps(now)].concat()

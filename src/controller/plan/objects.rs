@@ -16,8 +16,8 @@ use super::{
 use crate::{
     api::{label, names::Names},
     controller::{
-        memory::{Drift, ObjectsState, Outcomes},
         observe::Observation,
+        state::{Drift, ObjectsState, Outcomes},
     },
     kubernetes::kind::{Kind, Object, ObjectId},
     render::binding::is_binding,
@@ -45,7 +45,7 @@ pub struct Changes {
     /// All other writes, in the order in which they were rendered.
     pub others: Vec<Step>,
     /// Everything that is wanted.
-    pub wanted: BTreeSet<ObjectId>,
+    pub desired: BTreeSet<ObjectId>,
     /// Whether pods may change by these writes.
     pub touches_pods: bool,
 }
@@ -76,23 +76,23 @@ impl Changes {
 /// Compares what is wanted with what is there.
 #[must_use]
 pub fn changes(
-    wanted: Vec<Object>,
-    seen: &Observation,
+    desired: Vec<Object>,
+    observed: &Observation,
     state: &mut ObjectsState,
     outcomes: &Outcomes,
 ) -> Changes {
     let mut changes = Changes::default();
-    for object in wanted {
+    for object in desired {
         if routes_foreign_service(&object, outcomes) {
             continue;
         }
-        changes.wanted.insert(object.id());
+        changes.desired.insert(object.id());
         let kind = object.kind();
         if kind == Kind::EndpointSlice {
-            let refreshes = refresh::steps(&object, seen);
-            changes.slices.extend(change(object, seen, state));
+            let refreshes = refresh::steps(&object, observed);
+            changes.slices.extend(change(object, observed, state));
             changes.slices.extend(refreshes);
-        } else if let Some(step) = change(object, seen, state) {
+        } else if let Some(step) = change(object, observed, state) {
             changes.touches_pods |= kind == Kind::StatefulSet;
             changes.others.push(step);
         }
@@ -113,16 +113,16 @@ fn routes_foreign_service(object: &Object, outcomes: &Outcomes) -> bool {
 }
 
 /// How an object has to be written, and why, if it has to.
-fn change(wanted: Object, seen: &Observation, state: &mut ObjectsState) -> Option<Step> {
-    let id = wanted.id();
-    if let Some(live) = seen.live.get(&id) {
-        let (cause, why) = difference(&wanted, live, state, seen.at)?;
-        let apply = Action::Api(ApiRequest::Apply(Box::new(wanted.over(live))));
+fn change(desired: Object, observed: &Observation, state: &mut ObjectsState) -> Option<Step> {
+    let id = desired.id();
+    if let Some(live) = observed.live.get(&id) {
+        let (cause, why) = difference(&desired, live, state, observed.at)?;
+        let apply = Action::Api(ApiRequest::Apply(Box::new(desired.over(live))));
         return Some(Step::new(apply, format!("{id} {why}")).caused_by(cause));
     }
-    let Some(lost) = seen.lost.get(&id) else {
+    let Some(lost) = observed.lost.get(&id) else {
         return Some(Step::new(
-            Action::Api(ApiRequest::Create(Box::new(wanted))),
+            Action::Api(ApiRequest::Create(Box::new(desired))),
             format!("{id} is missing"),
         ));
     };
@@ -130,7 +130,7 @@ fn change(wanted: Object, seen: &Observation, state: &mut ObjectsState) -> Optio
         return None;
     }
     let adopt = Action::Api(ApiRequest::Adopt {
-        object: Box::new(wanted),
+        object: Box::new(desired),
         uid: lost.meta().uid.clone().unwrap_or_default(),
         resource_version: lost.resource_version().to_owned(),
     });
@@ -141,12 +141,12 @@ fn change(wanted: Object, seen: &Observation, state: &mut ObjectsState) -> Optio
 }
 
 /// Why an object is rendered otherwise than it was written last.
-fn what_changes(wanted: &Object, live: &Object) -> (Cause, String) {
-    let order = template::restarted_at(wanted);
+fn what_changes(desired: &Object, live: &Object) -> (Cause, String) {
+    let order = template::restarted_at(desired);
     if let Some(time) = order.filter(|_| order != template::restarted_at(live)) {
         return (Cause::Restart, format!("{RESTART_ORDERED} at {time}"));
     }
-    match (live.replicas(), wanted.replicas()) {
+    match (live.replicas(), desired.replicas()) {
         (Some(from), Some(to)) if from != to => (
             Cause::Scaling,
             format!("{IS_SCALED} from {from} to {to} pods"),
@@ -157,7 +157,7 @@ fn what_changes(wanted: &Object, live: &Object) -> (Cause, String) {
 
 /// Why an object has to be written, if it has to.
 fn difference(
-    wanted: &Object,
+    desired: &Object,
     live: &Object,
     state: &mut ObjectsState,
     now: Instant,
@@ -166,27 +166,30 @@ fn difference(
         // It comes back when it is gone; its deletion wakes us.
         return None;
     }
-    let id = wanted.id();
-    if live.hash() != wanted.hash() {
+    let id = desired.id();
+    if live.hash() != desired.hash() {
         // Where clients are sent is never left wrong: that changes with every switch, back and forth, too.
         let is_urgent = id.kind == Kind::EndpointSlice;
-        if is_urgent || state.written.get(&id).map(String::as_str) != Some(wanted.hash()) {
-            return Some(what_changes(wanted, live));
+        if is_urgent || state.written.get(&id).map(String::as_str) != Some(desired.hash()) {
+            return Some(what_changes(desired, live));
         }
         let why = "was overwritten outside the operator".to_owned();
         return state
             .may_repair(&id, "the whole object".to_owned(), now)
             .then_some((Cause::Drift, why));
     }
-    state.written.insert(id.clone(), wanted.hash().to_owned());
-    let version = (live.resource_version().to_owned(), wanted.hash().to_owned());
+    state.written.insert(id.clone(), desired.hash().to_owned());
+    let version = (
+        live.resource_version().to_owned(),
+        desired.hash().to_owned(),
+    );
     if state.verified.get(&id) == Some(&version) && !has_open_drift(&id, state) {
         return None;
     }
     // This version is put back once: what the API server itself writes differently from what was asked for must not be
     // written again and again.
     state.verified.insert(id.clone(), version);
-    let Some(field) = state.baselines.drift(wanted, live) else {
+    let Some(field) = state.baselines.drift(desired, live) else {
         state.is_as_written(&id, now);
         return None;
     };
@@ -219,16 +222,16 @@ pub struct Troubles {
 /// What keeps objects from being as they are wanted.
 #[must_use]
 pub fn troubles(changes: &Changes, state: &ObjectsState, outcomes: &Outcomes) -> Troubles {
-    let rewritten = changes.wanted.iter().filter_map(|id| {
+    let rewritten = changes.desired.iter().filter_map(|id| {
         let paths = state.baselines.rewritten(id)?;
         Some(format!("admission control rewrote {paths} of {id}"))
     });
     let mut troubles = Troubles {
         rewritten: rewritten.collect(),
-        contested: contested(&changes.wanted, state),
+        contested: contested(&changes.desired, state),
         ..Troubles::default()
     };
-    let is_object = |target: &str| changes.wanted.iter().any(|id| id.to_string() == target);
+    let is_object = |target: &str| changes.desired.iter().any(|id| id.to_string() == target);
     for (target, refusal) in &outcomes.refusals {
         // An error is news only as long as what it is about is still to be written.
         let is_past = is_object(target) && !changes.differs(target);
@@ -247,11 +250,11 @@ pub fn troubles(changes: &Changes, state: &ObjectsState, outcomes: &Outcomes) ->
     troubles
 }
 
-fn contested(wanted: &BTreeSet<ObjectId>, state: &ObjectsState) -> Vec<String> {
+fn contested(desired: &BTreeSet<ObjectId>, state: &ObjectsState) -> Vec<String> {
     state
         .drifts
         .iter()
-        .filter(|(id, drift)| wanted.contains(id) && drift.is_contested())
+        .filter(|(id, drift)| desired.contains(id) && drift.is_contested())
         .filter_map(|(id, drift)| {
             let field = drift.field.as_ref()?;
             Some(format!(
@@ -285,12 +288,12 @@ pub fn foreign_mount(names: &Names, kind: Kind, outcomes: &Outcomes) -> Option<O
         .find(|id| outcomes.is_foreign(id))
 }
 
-/// Owned objects that nothing wants any more; `wanted` are those that are rendered.
+/// Owned objects that nothing wants any more; `desired` are those that are rendered.
 #[must_use]
 pub fn surplus(
-    wanted: &BTreeSet<ObjectId>,
+    desired: &BTreeSet<ObjectId>,
     requirements: &Requirements,
-    seen: &Observation,
+    observed: &Observation,
 ) -> Vec<Step> {
     // It repeats what stands elsewhere. While that cannot be had it is not rendered, and stays.
     let binding = ObjectId {
@@ -308,9 +311,10 @@ pub fn surplus(
                 .logins
                 .contains_key(&id.name)
     };
-    seen.live
+    observed
+        .live
         .iter()
-        .filter(|(id, live)| !wanted.contains(id) && live.meta().deletion_timestamp.is_none())
+        .filter(|(id, live)| !desired.contains(id) && live.meta().deletion_timestamp.is_none())
         // Passwords and keys are never deleted by us.
         .filter(|(id, live)| id.kind != Kind::Secret || may_go(id, live))
         .filter(|(id, _)| !is_master_service(id, &requirements.names))

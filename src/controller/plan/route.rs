@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::{
     RenderSlices, halt,
-    input::view::{Situation, positive},
+    input::view::{GroupView, positive},
     master::{redirect, roles},
     status,
     step::{Action, ApiRequest, Step},
@@ -12,8 +12,8 @@ use super::{
 use crate::{
     api::{PipelineStatus, label::ROLE_MASTER},
     controller::{
-        memory::Memory,
         observe::{DataPod, PodFacts},
+        state::ReconcileState,
     },
     kubernetes::kind::Object,
 };
@@ -39,7 +39,7 @@ pub(crate) struct Route {
 }
 
 /// Whether a majority of the Dukes reports the same master in the newest epoch that any of them knows.
-pub(crate) fn is_agreed(now: &Situation<'_>) -> bool {
+pub(crate) fn is_agreed(now: &GroupView<'_>) -> bool {
     let newest = now.agreed.map(|it| (it.generation, it.epoch));
     let reports = now.agreeing_reports();
     reports
@@ -50,40 +50,40 @@ pub(crate) fn is_agreed(now: &Situation<'_>) -> bool {
 
 /// The route to write, if any. `begun` is the epoch of one that this operator could not complete.
 pub(crate) fn plan(
-    now: &Situation<'_>,
+    now: &GroupView<'_>,
     renderer: &dyn RenderSlices,
     begun: Option<i64>,
 ) -> Option<Route> {
-    let (seen, agreed, master) = (now.seen, now.agreed?, now.master?);
-    let recorded = positive(seen.status.epoch);
+    let (observed, agreed, master) = (now.observed, now.agreed?, now.master?);
+    let recorded = positive(observed.status.epoch);
     // Only the leader bootstraps a generation.
     if !is_agreed(now)
-        || halt::unsupported_pods(now.wanted, seen).is_some()
-        || agreed.generation != positive(seen.status.seed_generation)
+        || halt::unsupported_pods(now.desired, observed).is_some()
+        || agreed.generation != positive(observed.status.seed_generation)
         || agreed.epoch < recorded
     {
         return None;
     }
     let is_labelled =
         |pod: &DataPod| pod.facts.role.as_deref() == Some(ROLE_MASTER) && !pod.facts.is_over();
-    let former = seen
+    let former = observed
         .data
         .iter()
         .find(|pod| is_labelled(pod) && pod.facts.uid != master.facts.uid);
     // A missing label alone is no reason: the leader removes it from a master whose server has restarted.
-    let is_unfinished = begun.is_some() && begun == seen.status.epoch && !is_labelled(master);
+    let is_unfinished = begun.is_some() && begun == observed.status.epoch && !is_labelled(master);
     if agreed.epoch == recorded && former.is_none() && !is_unfinished {
         return None;
     }
     let is_served = former.map_or_else(
         || is_labelled(master),
-        |pod| now.most_find(pod, |node| node.up),
+        |pod| now.most_find(pod, |server| server.up),
     );
     let labels = roles::label(now).into_iter().filter_map(|step| {
         let Action::Api(ApiRequest::LabelPod { uid, role, .. }) = step.action else {
             return None;
         };
-        let pod = seen.data.iter().find(|pod| pod.facts.uid == uid)?;
+        let pod = observed.data.iter().find(|pod| pod.facts.uid == uid)?;
         Some((pod.facts.clone(), role))
     });
     Some(Route {
@@ -92,21 +92,21 @@ pub(crate) fn plan(
         } else {
             FAILOVER_GRACE
         },
-        status: status::announced(now, &Memory::default()).with_deprecated_fields(),
+        status: status::announced(now, &ReconcileState::default()).with_deprecated_fields(),
         redirects: redirect::steps(now),
         slice: bridge(now, renderer),
         labels: labels.collect(),
     })
 }
 
-fn bridge(now: &Situation<'_>, renderer: &dyn RenderSlices) -> Option<Object> {
-    let (endpoints, name) = (roles::endpoints(now), now.wanted.names.redis_slice());
+fn bridge(now: &GroupView<'_>, renderer: &dyn RenderSlices) -> Option<Object> {
+    let (endpoints, name) = (roles::endpoints(now), now.desired.names.redis_slice());
     let slice = renderer
         .render_slices(&endpoints)
         .into_iter()
         .find(|it| it.id().name == name)?;
     let live = now
-        .seen
+        .observed
         .live
         .get(&slice.id())
         .filter(|live| live.hash() != slice.hash())?;

@@ -13,7 +13,7 @@ use k8s_openapi::api::{
 use super::{
     RenderInput,
     config::synchronous::has_gate_port,
-    input::{Requirements, view::Situation},
+    input::{Requirements, view::GroupView},
     objects::writes::{NoWrites, Writes},
     pods::{growth::size::Size, progress::renews_templates},
 };
@@ -49,7 +49,7 @@ impl Settled {
     /// The same finding again, if the earlier stages have made the same decisions.
     pub(super) fn writes(
         &self,
-        now: &Situation<'_>,
+        now: &GroupView<'_>,
         input: &RenderInput,
         size: Option<Size>,
     ) -> Option<Writes> {
@@ -60,16 +60,20 @@ impl Settled {
     /// The live objects without the parts that only serve to compare or write them.
     pub(crate) fn outline(
         &self,
-        wanted: &Requirements,
-        seen: &Observation,
+        desired: &Requirements,
+        observed: &Observation,
     ) -> BTreeMap<ObjectId, Object> {
         // Growth and resizes read the pod template.
-        let resizes = self.size.is_some() || seen.data.iter().any(|it| it.facts.resize.is_some());
-        let needed = seen.live.iter().filter(|(id, _)| is_needed(id, wanted));
+        let resizes =
+            self.size.is_some() || observed.data.iter().any(|it| it.facts.resize.is_some());
+        let needed = observed
+            .live
+            .iter()
+            .filter(|(id, _)| is_needed(id, desired));
         let outlines = needed.map(|(id, object)| {
             let mut object = object.clone();
             let is_whole = (id.kind == Kind::StatefulSet && resizes)
-                || (id.kind == Kind::Service && id.name != wanted.names.data())
+                || (id.kind == Kind::Service && id.name != desired.names.data())
                 || id.kind == Kind::Secret;
             if !is_whole {
                 trim(&mut object);
@@ -80,20 +84,20 @@ impl Settled {
     }
 
     /// The master's slices that belong to the outline. Those with the gate's port show where clients go.
-    pub(crate) fn slices(seen: &Observation) -> Vec<Arc<EndpointSlice>> {
-        let slices = seen.master_slices.iter();
+    pub(crate) fn slices(observed: &Observation) -> Vec<Arc<EndpointSlice>> {
+        let slices = observed.master_slices.iter();
         slices.filter(|it| has_gate_port(it)).cloned().collect()
     }
 }
 
-fn is_needed(id: &ObjectId, wanted: &Requirements) -> bool {
-    let names = &wanted.names;
+fn is_needed(id: &ObjectId, desired: &Requirements) -> bool {
+    let names = &desired.names;
     match id.kind {
         Kind::CronJob | Kind::Deployment | Kind::StatefulSet => true,
         Kind::ConfigMap => id.name != names.duke(),
         Kind::Secret => {
             id.name == names.binding_secret()
-                || wanted.credentials.bindings.logins.contains_key(&id.name)
+                || desired.credentials.bindings.logins.contains_key(&id.name)
         }
         Kind::Service => {
             ![names.duke(), names.pods_service(), names.replicas_service()].contains(&id.name)

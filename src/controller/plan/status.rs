@@ -21,7 +21,7 @@ use super::{
     },
     input::{
         mode::{Activity, Halt},
-        view::Situation,
+        view::GroupView,
     },
     master::{
         data_loss::{self, Order},
@@ -44,7 +44,7 @@ use crate::{
         PipelineStatus, Reason, Verdict, condition,
         label::{self, Component},
     },
-    controller::{memory::Memory, observe::DataPod},
+    controller::{observe::DataPod, state::ReconcileState},
     kubernetes::kind::Kind,
 };
 
@@ -112,19 +112,23 @@ const OLD_CRD: &str = "the CRD is older than the operator and drops spec.noPassw
 
 /// The whole status.
 #[must_use]
-pub fn status(now: &Situation<'_>, decisions: &Decisions<'_>, memory: &Memory) -> PipelineStatus {
-    let mut status = observed(now, memory);
-    record::keep(&mut status, now, memory);
+pub fn status(
+    now: &GroupView<'_>,
+    decisions: &Decisions<'_>,
+    state: &ReconcileState,
+) -> PipelineStatus {
+    let mut status = observed(now, state);
+    record::keep(&mut status, now, state);
     nodes::count(&mut status, now);
     show_decisions(&mut status, now, decisions);
-    let mut verdicts = verdicts(now, decisions, memory);
+    let mut verdicts = verdicts(now, decisions, state);
     shard::show(&mut status, now);
-    let mut findings = resources::findings(now, decisions.sizing, memory);
+    let mut findings = resources::findings(now, decisions.sizing, state);
     findings.extend(shard::findings(now));
     findings.extend(start::finding(now));
-    let mut warnings = now.wanted.status.warnings.clone();
-    if now.seen.status.defaults.is_none()
-        && memory.outcomes.unkept.iter().any(|it| it.lacks_defaults())
+    let mut warnings = now.desired.status.warnings.clone();
+    if now.observed.status.defaults.is_none()
+        && state.outcomes.unkept.iter().any(|it| it.lacks_defaults())
     {
         warnings.push(OLD_CRD.to_owned());
     }
@@ -145,17 +149,17 @@ pub fn status(now: &Situation<'_>, decisions: &Decisions<'_>, memory: &Memory) -
 }
 
 /// The fields that need no valid spec.
-fn observed(now: &Situation<'_>, memory: &Memory) -> PipelineStatus {
-    let mut status = follow(now, memory);
+fn observed(now: &GroupView<'_>, state: &ReconcileState) -> PipelineStatus {
+    let mut status = follow(now, state);
     show_master(&mut status, roles::present_master(now));
     nodes::show(&mut status, now);
     status.external = now.external_endpoints();
-    status.observed_generation = now.seen.spec_generation;
+    status.observed_generation = now.observed.spec_generation;
     status
 }
 
-fn show_decisions(status: &mut PipelineStatus, now: &Situation<'_>, decisions: &Decisions<'_>) {
-    let names = &now.wanted.names;
+fn show_decisions(status: &mut PipelineStatus, now: &GroupView<'_>, decisions: &Decisions<'_>) {
+    let names = &now.desired.names;
     status.was_spread = has_room(now).then_some(true);
     status.memory = decisions.sizing.status();
     status.target_master = decisions.switchover.target(now);
@@ -169,7 +173,7 @@ fn show_decisions(status: &mut PipelineStatus, now: &Situation<'_>, decisions: &
     status.standby = decisions.follow.standby_status(now);
     status.backup.clone_from(&decisions.backup.status);
     status.discovery.clone_from(&decisions.hostnames.record);
-    status.defaults.clone_from(&now.wanted.status.defaults);
+    status.defaults.clone_from(&now.desired.status.defaults);
     status.volume_size = storage::size(now);
     status.template_storage_class = storage::template::last_class(now);
     status.target_storage_class = storage::template::target_class(now, decisions.has_successor);
@@ -179,32 +183,36 @@ fn show_decisions(status: &mut PipelineStatus, now: &Situation<'_>, decisions: &
         // A group that finds no backups to return to has lost its data.
         status
             .had_data
-            .take_if(|_| now.wanted.master.follow.own_store.is_none());
+            .take_if(|_| now.desired.master.follow.own_store.is_none());
         status.data_nodes.clear();
         status.histories.clear();
     }
     if now.mode().activity == Activity::Hibernating {
-        status.stopped_pods = now.seen.ended.iter().cloned().collect();
+        status.stopped_pods = now.observed.ended.iter().cloned().collect();
         status.waiting_for.clear();
     } else {
-        let is_recorded = |uid: &String| status.data_nodes.iter().any(|node| node.uid == *uid);
+        let is_recorded = |uid: &String| status.data_nodes.iter().any(|server| server.uid == *uid);
         status.stopped_pods.retain(is_recorded);
         status.waiting_for.clone_from(&decisions.waiting_for);
     }
 }
 
 /// Every concern's verdict. Of two with the same rank, `Ready` quotes the earlier one.
-fn verdicts(now: &Situation<'_>, decisions: &Decisions<'_>, memory: &Memory) -> Vec<Verdict> {
+fn verdicts(
+    now: &GroupView<'_>,
+    decisions: &Decisions<'_>,
+    state: &ReconcileState,
+) -> Vec<Verdict> {
     let mut verdicts = vec![
         accepted(),
         objects(decisions.troubles),
         credentials::verdict(now, decisions.users, decisions.rotation),
-        master::with_back_off(now, master::available(now, decisions, memory)),
+        master::with_back_off(now, master::available(now, decisions, state)),
         master::agreement(now),
-        sync::explain(replicas::in_sync(now), now, memory),
+        sync::explain(replicas::in_sync(now), now, state),
         configuration(now, decisions.settings),
-        pods::updated(now, decisions, memory),
-        resources::available(now, decisions.sizing, memory),
+        pods::updated(now, decisions, state),
+        resources::available(now, decisions.sizing, state),
         spread::verdict(now),
     ];
     let optional = [
@@ -212,7 +220,7 @@ fn verdicts(now: &Situation<'_>, decisions: &Decisions<'_>, memory: &Memory) -> 
         decisions.follow.verdict.clone(),
         master::switching_over(now),
         data_loss::loss(now, decisions.order),
-        resources::memory_safe(now, decisions.sizing, memory),
+        resources::memory_safe(now, decisions.sizing, state),
         image::supported(now),
         external::verdict(now),
     ];
@@ -224,7 +232,7 @@ fn verdicts(now: &Situation<'_>, decisions: &Decisions<'_>, memory: &Memory) -> 
 /// Writes the conditions and the phase.
 fn conclude(
     mut status: PipelineStatus,
-    now: &Situation<'_>,
+    now: &GroupView<'_>,
     verdicts: Vec<Verdict>,
     halt: Option<Halt<'_>>,
 ) -> PipelineStatus {
@@ -246,18 +254,18 @@ fn conclude(
 }
 
 /// What a user would not expect of a group that is `Ready`.
-fn caveats(now: &Situation<'_>) -> Option<String> {
+fn caveats(now: &GroupView<'_>) -> Option<String> {
     let fence = "spec.readOnly makes it reject writes";
-    let mut all = Vec::from_iter(now.wanted.master.follow.read_only.then_some(fence));
-    all.extend(now.wanted.status.warnings.iter().map(String::as_str));
+    let mut all = Vec::from_iter(now.desired.master.follow.read_only.then_some(fence));
+    all.extend(now.desired.status.warnings.iter().map(String::as_str));
     (!all.is_empty()).then(|| all.join("; "))
 }
 
 /// The status with the master that the Dukes agreed on as the last one, and everything else as it
 /// was.
 #[must_use]
-pub fn follow(now: &Situation<'_>, memory: &Memory) -> PipelineStatus {
-    let mut status = now.seen.status.clone();
+pub fn follow(now: &GroupView<'_>, state: &ReconcileState) -> PipelineStatus {
+    let mut status = now.observed.status.clone();
     let (Some(agreed), Some(master)) = (now.agreed, now.master) else {
         return status;
     };
@@ -271,14 +279,14 @@ pub fn follow(now: &Situation<'_>, memory: &Memory) -> PipelineStatus {
     let is_later = status.epoch.is_some_and(|known| known < epoch);
     let former = status.last_master.clone();
     if let Some(former) = former.filter(|former| former.address != address && is_later) {
-        let (kind, cause) = failover::origin(now, memory, &former, name);
+        let (kind, cause) = failover::origin(now, state, &former, name);
         status.add_failover(Failover {
             epoch,
             from: former.pod,
             to: name.clone(),
             kind,
             cause,
-            time: Time(now.seen.time),
+            time: Time(now.observed.time),
             evidence: None,
             timings: None,
             discarded_bytes: None,
@@ -307,8 +315,8 @@ fn show_master(status: &mut PipelineStatus, master: Option<&DataPod>) {
 
 /// The status right after a switch, before anybody but the Dukes was asked.
 #[must_use]
-pub fn announced(now: &Situation<'_>, memory: &Memory) -> PipelineStatus {
-    let mut status = follow(now, memory);
+pub fn announced(now: &GroupView<'_>, state: &ReconcileState) -> PipelineStatus {
+    let mut status = follow(now, state);
     if let (Some(master), false) = (now.master, now.is_failing_over()) {
         show_master(&mut status, Some(master));
         let switching = ConditionType::SwitchingOver.as_str();
@@ -320,12 +328,12 @@ pub fn announced(now: &Situation<'_>, memory: &Memory) -> PipelineStatus {
             Reason::AsWanted,
             message,
         );
-        let generation = now.seen.spec_generation;
+        let generation = now.observed.spec_generation;
         condition::merge(
             &mut status.conditions,
             &[verdict],
             generation,
-            now.seen.time,
+            now.observed.time,
         );
     }
     status
@@ -333,8 +341,8 @@ pub fn announced(now: &Situation<'_>, memory: &Memory) -> PipelineStatus {
 
 /// The status of a Pipeline whose spec is not followed.
 #[must_use]
-pub fn halted(now: &Situation<'_>, why: Halt<'_>, memory: &Memory) -> PipelineStatus {
-    let mut status = observed(now, memory);
+pub fn halted(now: &GroupView<'_>, why: Halt<'_>, state: &ReconcileState) -> PipelineStatus {
+    let mut status = observed(now, state);
     shard::show(&mut status, now);
     status.target_master = None;
     status.waiting_for = vec![why.message().to_owned()];
@@ -379,7 +387,7 @@ fn objects(troubles: &Troubles) -> Verdict {
     Verdict::new(kind, true, Reason::AsWanted, clauses.join("; "))
 }
 
-fn configuration(now: &Situation<'_>, settings: &Settings) -> Verdict {
+fn configuration(now: &GroupView<'_>, settings: &Settings) -> Verdict {
     let kind = ConditionType::ConfigApplied;
     if !settings.refused.is_empty() {
         let refused = settings.refused.join("; ");

@@ -49,9 +49,9 @@ fn a_group_at_rest_needs_nothing() {
 #[test]
 fn the_status_of_a_group_at_rest_does_not_change_from_pass_to_pass() {
     let mut scene = Scene::settled(3, 3);
-    scene.seen.status = scene.plan().status;
-    scene.seen.time = jiff::Timestamp::from_second(99_999).unwrap();
-    assert_eq!(scene.plan().status, scene.seen.status);
+    scene.observed.status = scene.plan().status;
+    scene.observed.time = jiff::Timestamp::from_second(99_999).unwrap();
+    assert_eq!(scene.plan().status, scene.observed.status);
 }
 
 #[test]
@@ -143,16 +143,16 @@ fn a_slice_of_ours_leads_to_a_new_master_until_kubernetes_own_do() {
         "Create EndpointSlice/",
     );
     assert_eq!(slice(&mut scene), ours);
-    scene.seen.selected.clear();
+    scene.observed.selected.clear();
     assert_eq!(slice(&mut scene), ours);
-    scene.seen.selected = [scene::node(1).ip()].into();
+    scene.observed.selected = [scene::node(1).ip()].into();
     assert_eq!(slice(&mut scene), nobodys);
     // The Service may be of another family than the pod's first address.
     let second = "fd00::1".parse().unwrap();
     scene.pod(1).facts.second_ip = Some(second);
-    scene.seen.selected = [second].into();
+    scene.observed.selected = [second].into();
     assert_eq!(slice(&mut scene), nobodys);
-    scene.seen.selected.clear();
+    scene.observed.selected.clear();
     scene.pod(1).facts.terminating = true;
     assert_eq!(slice(&mut scene), ours);
     // A master that does not take connections is in no slice.
@@ -163,8 +163,8 @@ fn a_slice_of_ours_leads_to_a_new_master_until_kubernetes_own_do() {
 #[test]
 fn a_duke_that_slept_through_a_failover_is_not_believed() {
     let mut scene = Scene::settled(3, 3);
-    scene.seen.status.epoch = Some(9);
-    scene.seen.status.last_master = Some(scene::last_master(1));
+    scene.observed.status.epoch = Some(9);
+    scene.observed.status.last_master = Some(scene::last_master(1));
     scene.mute_duke(1);
     scene.mute_duke(2);
     assert_eq!(scene.steps(), [""; 0]);

@@ -5,7 +5,7 @@ use std::fmt;
 use self::selection::Selection;
 use super::{
     config::Config,
-    input::{mode::Change, view::Situation},
+    input::{mode::Change, view::GroupView},
     master::{
         Master,
         membership::{self, respread::respread},
@@ -25,8 +25,8 @@ use super::{
 use crate::{
     api::Reason,
     controller::{
-        memory::{MasterState, Memory, Outcomes, PodsState},
         observe::DataPod,
+        state::{MasterState, Outcomes, PodsState, ReconcileState},
     },
     kubernetes::{
         admission::Obstacle,
@@ -86,24 +86,24 @@ pub(super) struct Candidate<'a> {
 
 impl<'a> Candidate<'a> {
     pub(super) fn select(
-        now: &Situation<'a>,
+        now: &GroupView<'a>,
         selection: &Selection,
         master: &Master<'_>,
         config: &Config,
-        memory: &Memory,
+        state: &ReconcileState,
     ) -> Self {
         let selected = if selection.hibernation.has_begun() {
             Ok(Roll::Done)
         } else {
-            let live = now.seen.stateful_set(&now.wanted.names);
-            roll::select(now, live, &config.restarts, memory)
+            let live = now.observed.stateful_set(&now.desired.names);
+            roll::select(now, live, &config.restarts, state)
         };
         let is_supervised = selected.is_err();
         let roll = selected.unwrap_or_else(|Supervised(why)| Roll::Waiting(why));
         let pod = roll.next(now);
         let blocker = match selection.sizing.blocker.as_ref().filter(|_| pod.is_some()) {
             Some((_, why)) => Some(Blocker::Data(why.clone())),
-            None if master.switchover.holds(&roll, memory) => Some(Blocker::SwitchoverRequest),
+            None if master.switchover.holds(&roll, state) => Some(Blocker::SwitchoverRequest),
             None => None,
         };
         Self {
@@ -117,12 +117,12 @@ impl<'a> Candidate<'a> {
     /// The first blocker, in the order in which they are reported.
     fn take_blocker(
         &mut self,
-        now: &Situation<'_>,
+        now: &GroupView<'_>,
         master: &Master<'_>,
         writes: &Writes,
         outcomes: &Outcomes,
     ) -> Option<Blocker> {
-        let names = &now.wanted.names;
+        let names = &now.desired.names;
         let files = ObjectId {
             kind: Kind::ConfigMap,
             name: names.data(),
@@ -161,7 +161,7 @@ impl<'a> Candidate<'a> {
     /// Keeps a pod whose server is ready until its successor has passed a dry run.
     fn check_successor(
         &self,
-        now: &Situation<'_>,
+        now: &GroupView<'_>,
         pods_state: &mut PodsState,
         steps: &mut Vec<Step>,
     ) -> Option<Hold> {
@@ -179,14 +179,14 @@ impl<'a> Candidate<'a> {
 }
 
 /// Whether the Dukes have to be updated before the data pods. Dukes that lack quota may be waiting for those to shrink.
-fn awaits_dukes(now: &Situation<'_>, writes: &Writes) -> bool {
+fn awaits_dukes(now: &GroupView<'_>, writes: &Writes) -> bool {
     match &writes.holds.dukes {
         Some(hold) => !matches!(hold.obstacle, Some(Obstacle::Quota { .. })),
         None => !membership::dukes_are_updated(now, now.deployment()) && !dukes_lack_quota(now),
     }
 }
 
-fn dukes_lack_quota(now: &Situation<'_>) -> bool {
+fn dukes_lack_quota(now: &GroupView<'_>) -> bool {
     let status = now.deployment().and_then(|it| it.status.as_ref());
     let mut conditions = status
         .into_iter()
@@ -201,7 +201,7 @@ fn dukes_lack_quota(now: &Situation<'_>) -> bool {
 
 /// Evicts a Duke from a crowded node once its successor has passed a dry run. A rejection counts as an attempt.
 pub(super) fn reschedule_duke(
-    now: &Situation<'_>,
+    now: &GroupView<'_>,
     pods_state: &mut PodsState,
     master_state: &mut MasterState,
     is_idle: bool,
@@ -241,7 +241,7 @@ pub(super) struct Update {
 
 impl Update {
     pub(super) fn plan(
-        now: &Situation<'_>,
+        now: &GroupView<'_>,
         selection: &Selection,
         mut candidate: Candidate<'_>,
         master: &Master<'_>,
@@ -295,20 +295,24 @@ impl Update {
     }
 
     /// Whether ending the pause would change a pod or a volume.
-    fn is_pending(&self, now: &Situation<'_>, selection: &Selection, writes: &Writes) -> bool {
+    fn is_pending(&self, now: &GroupView<'_>, selection: &Selection, writes: &Writes) -> bool {
         !writes.deferred.is_empty()
             || selection.holds_scaling
             || writes.successor.is_some()
             || selection.hibernation != Hibernation::Awake
             || self.roll != Roll::Done
-            || now.seen.data.iter().any(|pod| pod.facts.resize.is_some())
+            || now
+                .observed
+                .data
+                .iter()
+                .any(|pod| pod.facts.resize.is_some())
             || !storage::expansions(now, false).is_empty()
     }
 
     /// Plans one step of the most urgent operation, and returns what is under way.
     fn advance(
         &mut self,
-        now: &Situation<'_>,
+        now: &GroupView<'_>,
         writes: &Writes,
         is_supervised: bool,
         outcomes: &Outcomes,

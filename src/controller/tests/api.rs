@@ -238,8 +238,8 @@ impl State {
             };
         };
         for field in ["resourceVersion", "uid"] {
-            let wanted = &body["metadata"][field];
-            if !wanted.is_null() && *wanted != object["metadata"][field] {
+            let desired = &body["metadata"][field];
+            if !desired.is_null() && *desired != object["metadata"][field] {
                 return failure(409, "is not what it was");
             }
         }
@@ -317,11 +317,11 @@ impl State {
             return failure(404, "not found");
         };
         for field in ["resourceVersion", "uid"] {
-            let wanted = &body["preconditions"][field];
+            let desired = &body["preconditions"][field];
             let keeps_pods = body["propagationPolicy"] == "Orphan";
             let is_needed = field == "uid" || !(path.contains("/pods/") || keeps_pods);
-            if (wanted.is_null() && is_needed)
-                || (!wanted.is_null() && *wanted != object["metadata"][field])
+            if (desired.is_null() && is_needed)
+                || (!desired.is_null() && *desired != object["metadata"][field])
             {
                 return failure(409, "is not what it was");
             }

@@ -34,7 +34,7 @@ async fn policies_come_and_go_with_the_spec_and_are_put_back_when_somebody_opens
     switch(true);
     settle(&operator(&api), &api).await;
     for path in POLICIES {
-        let wanted = api.objects()[path]["spec"].clone();
+        let desired = api.objects()[path]["spec"].clone();
         for (field, list) in [
             ("/spec/ingress/0/from", json!([{}])),
             ("/spec/ingress", json!([{}])),
@@ -44,7 +44,7 @@ async fn policies_come_and_go_with_the_spec_and_are_put_back_when_somebody_opens
                 present.extend(list.as_array().unwrap().clone());
             });
             settle(&operator(&api), &api).await;
-            assert_eq!(api.objects()[path]["spec"], wanted, "{field}");
+            assert_eq!(api.objects()[path]["spec"], desired, "{field}");
         }
     }
 

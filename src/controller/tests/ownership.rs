@@ -208,10 +208,10 @@ async fn an_object_whose_labels_were_taken_off_gets_them_back_and_nothing_else()
     api.edit(SECRET, |object| object["metadata"]["labels"] = json!({}));
     // The watch selects by labels: for it the Secret is gone.
     let blind = cluster(&json!({}));
-    let mut seen = caches(&api);
-    seen.secrets = caches(&blind).secrets;
+    let mut observed = caches(&api);
+    observed.secrets = caches(&blind).secrets;
     let context = Context {
-        caches: seen,
+        caches: observed,
         ..operator(&api)
     };
     settle(&context, &api).await;
@@ -406,13 +406,13 @@ async fn resources_that_admission_raises_are_reported_and_not_repaired() {
         );
 
         let image = "/spec/template/spec/containers/0/image";
-        let wanted = api.objects()[DEPLOYMENT]["spec"].clone();
+        let desired = api.objects()[DEPLOYMENT]["spec"].clone();
         api.edit(DEPLOYMENT, |it| {
             *it.pointer_mut(image).unwrap() = json!("odd:1");
         });
         context.caches = caches(&api);
         settle(&context, &api).await;
-        assert_eq!(api.objects()[DEPLOYMENT]["spec"], wanted, "real drift");
+        assert_eq!(api.objects()[DEPLOYMENT]["spec"], desired, "real drift");
         assert_eq!(api.count(DEPLOYMENT) - before, 2);
     }
 }

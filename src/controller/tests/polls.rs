@@ -207,7 +207,7 @@ async fn a_poll_notices_every_other_input() {
         ("a deadline", |_, context| {
             let since = Timestamp::now() - SignedDuration::from_secs(1);
             group(&context.groups, &key())
-                .memory()
+                .state()
                 .objects
                 .stale_files_since = Some(since);
         }),
@@ -234,7 +234,7 @@ async fn no_snapshot_outlasts_the_renewal_of_a_certificate() {
     )
     .unwrap();
     let bundle = desired
-        .wanted
+        .requirements
         .config
         .encryption
         .as_ref()

@@ -107,7 +107,7 @@ async fn no_pod_is_taken_and_no_seeding_begun_after_a_switch_that_the_plan_did_n
     for action in [deletion, seeding] {
         let steps = [Step::new(action, "it was planned")];
         let execution = executor
-            .execute(&steps, &mut Memory::default(), Instant::now())
+            .execute(&steps, &mut ReconcileState::default(), Instant::now())
             .await;
         assert!(execution.is_overtaken);
     }
@@ -133,7 +133,7 @@ async fn unresponsive_groups_queue_separately_until_they_recover() {
     let api = cluster(&json!({}));
     let (context, key, long) = (operator(&api), key(), Duration::from_mins(1));
     group(&context.groups, &key)
-        .memory()
+        .state()
         .observations
         .is_unresponsive = true;
     let busy = context.unresponsive_turns.acquire().await.unwrap();

@@ -10,8 +10,8 @@ use super::api::{Api, Fault};
 use crate::{
     api::label,
     controller::{
-        memory::{Memory, Nodes},
         observe::PodFacts,
+        state::{Nodes, ReconcileState},
     },
     kubernetes::decode::Decode as _,
 };
@@ -33,7 +33,7 @@ async fn poll(labelled: Option<&str>, prepare: fn(&Api)) -> (Option<String>, usi
     let (client, nodes, start) = (api.client(), Nodes::default(), Instant::now());
     let mut groups = vec![
         (
-            Memory::default().observations.zones,
+            ReconcileState::default().observations.zones,
             [facts.clone(), facts.clone()]
         );
         20
@@ -79,7 +79,7 @@ async fn the_recorded_zone_applies_until_the_node_is_read() {
         zone: Some(zone.to_owned()),
         ..crate::api::Node::default()
     });
-    let mut zones = Memory::default().observations.zones;
+    let mut zones = ReconcileState::default().observations.zones;
     zones
         .fill(
             &Nodes::default(),

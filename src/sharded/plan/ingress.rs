@@ -24,22 +24,22 @@ fn recorded(shard: &Pipeline) -> Option<bool> {
 }
 
 /// Whether the cluster predates `spec.shard.isolated`. Its clients may depend on the open policy.
-fn is_always_open(seen: &Observation) -> bool {
-    !seen.shards.is_empty() && seen.shards.values().all(|it| recorded(it).is_none())
+fn is_always_open(observed: &Observation) -> bool {
+    !observed.shards.is_empty() && observed.shards.values().all(|it| recorded(it).is_none())
 }
 
 /// A policy that restricts ingress to a data pod of this shard, in any role.
-fn restriction(seen: &Observation, index: u16) -> Option<&NetworkPolicy> {
-    let mut labels = seen.pod_labels.clone();
-    labels.extend(label::all(&seen.shard_name(index), Component::Data));
-    labels.extend([label::pod_name(&seen.shard_name(index))]);
+fn restriction(observed: &Observation, index: u16) -> Option<&NetworkPolicy> {
+    let mut labels = observed.pod_labels.clone();
+    labels.extend(label::all(&observed.shard_name(index), Component::Data));
+    labels.extend([label::pod_name(&observed.shard_name(index))]);
     labels.insert(label::SHARD.to_owned(), index.to_string());
     let pods = [label::ROLE_MASTER, label::ROLE_REPLICA].map(|role| {
         let mut labels = labels.clone();
         labels.insert(label::ROLE.to_owned(), role.to_owned());
         labels
     });
-    seen.policies.iter().flatten().find(|policy| {
+    observed.policies.iter().flatten().find(|policy| {
         policy.spec.as_ref().is_some_and(|spec| {
             let types = spec.policy_types.as_ref();
             let selector = Selector::try_from(spec.pod_selector.clone().unwrap_or_default());
@@ -50,22 +50,22 @@ fn restriction(seen: &Observation, index: u16) -> Option<&NetworkPolicy> {
 }
 
 /// The value of `spec.shard.isolated`.
-pub(super) fn isolated(seen: &Observation, index: u16) -> Option<bool> {
-    if is_always_open(seen) {
+pub(super) fn isolated(observed: &Observation, index: u16) -> Option<bool> {
+    if is_always_open(observed) {
         None
-    } else if seen.has_own_policies() {
+    } else if observed.has_own_policies() {
         Some(true)
-    } else if seen.policies.is_ok() {
-        Some(restriction(seen, index).is_some())
+    } else if observed.policies.is_ok() {
+        Some(restriction(observed, index).is_some())
     } else {
-        let own = seen.shards.get(&index).and_then(recorded);
-        own.or_else(|| seen.shards.values().filter_map(recorded).max())
+        let own = observed.shards.get(&index).and_then(recorded);
+        own.or_else(|| observed.shards.values().filter_map(recorded).max())
     }
 }
 
 /// Why the operator does not know the namespace's policies. No first shard is created until it does.
-pub(super) fn obstacle(seen: &Observation) -> Option<String> {
-    let error = seen.policies.as_ref().err()?;
+pub(super) fn obstacle(observed: &Observation) -> Option<String> {
+    let error = observed.policies.as_ref().err()?;
     Some(format!(
         "the operator cannot list the namespace's NetworkPolicies ({error}), so it cannot tell which clients the shards may \
          admit; give its role the verb list, or {REMEDY}"
@@ -73,12 +73,12 @@ pub(super) fn obstacle(seen: &Observation) -> Option<String> {
 }
 
 /// How the shards may admit more clients than the namespace's policies do.
-pub(super) fn warning(seen: &Observation) -> Option<String> {
-    if !is_always_open(seen) {
-        return obstacle(seen).filter(|_| !seen.shards.is_empty());
+pub(super) fn warning(observed: &Observation) -> Option<String> {
+    if !is_always_open(observed) {
+        return obstacle(observed).filter(|_| !observed.shards.is_empty());
     }
-    let mut shards = seen.shards.keys();
-    let policy = shards.find_map(|index| restriction(seen, *index))?;
+    let mut shards = observed.shards.keys();
+    let policy = shards.find_map(|index| restriction(observed, *index))?;
     Some(format!(
         "NetworkPolicy {} does not restrict the data pods, because the policy that protects their cluster bus admits every \
          source to the other ports; to limit the clients, {REMEDY}",

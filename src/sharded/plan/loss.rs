@@ -33,13 +33,18 @@ pub(super) fn of(shard: &Pipeline) -> Option<String> {
 }
 
 /// The parent's condition. It is absent while no shard reports a loss.
-pub(super) fn verdict(seen: &Observation) -> Option<Verdict> {
-    let all: Vec<String> = seen.shards.values().filter_map(of).collect();
+pub(super) fn verdict(observed: &Observation) -> Option<Verdict> {
+    let all: Vec<String> = observed.shards.values().filter_map(of).collect();
     (!all.is_empty()).then(|| lost(all.join("; ")))
 }
 
 /// Makes a shard report a loss. Returns whether it does already; until then, the caller must keep its evidence.
-pub(super) fn report(seen: &Observation, shard: &Pipeline, what: &str, plan: &mut Plan) -> bool {
+pub(super) fn report(
+    observed: &Observation,
+    shard: &Pipeline,
+    what: &str,
+    plan: &mut Plan,
+) -> bool {
     if of(shard).is_some() {
         return true;
     }
@@ -52,7 +57,7 @@ pub(super) fn report(seen: &Observation, shard: &Pipeline, what: &str, plan: &mu
             "{what}. To acknowledge the loss, annotate the Pipeline with {annotation}={master}"
         ));
         let generation = status.observed_generation;
-        condition::merge(&mut status.conditions, &[verdict], generation, seen.now);
+        condition::merge(&mut status.conditions, &[verdict], generation, observed.now);
         plan.writes.push(Write::ReportLoss(Box::new(shard)));
     }
     false
@@ -62,25 +67,25 @@ pub(super) fn report(seen: &Observation, shard: &Pipeline, what: &str, plan: &mu
 fn holders(shard: &Pipeline) -> Option<Vec<String>> {
     let status = shard.status.as_ref()?;
     let nodes = status.data_nodes.iter();
-    let nodes = nodes.map(|node| node.claim.as_ref().unwrap_or(&node.uid).clone());
+    let nodes = nodes.map(|server| server.claim.as_ref().unwrap_or(&server.uid).clone());
     let is_known = status.master.is_some() && !status.data_nodes.is_empty();
     is_known.then(|| shard.uid().into_iter().chain(nodes).collect())
 }
 
 /// Updates `status.dataHolders`. A Pipeline that is recreated without its data would otherwise pass for a new one.
-pub(super) fn track(seen: &Observation, plan: &mut Plan) {
+pub(super) fn track(observed: &Observation, plan: &mut Plan) {
     let mut before = std::mem::take(&mut plan.status.data_holders);
     for index in with_slots(&plan.status) {
-        let name = seen.shard_name(index);
+        let name = observed.shard_name(index);
         let mut uids = before.remove(&name);
-        if let Some(shard) = seen.shards.get(&index)
+        if let Some(shard) = observed.shards.get(&index)
             && let Some(present) = holders(shard)
         {
             let is_kept = uids
                 .iter()
                 .all(|old| old.iter().any(|it| present.contains(it)));
             let what = "the shard was recreated without the pods or PVCs that held its keys";
-            if is_kept || report(seen, shard, what, plan) {
+            if is_kept || report(observed, shard, what, plan) {
                 let has_data = shard.status.iter().any(|it| it.had_data == Some(true));
                 uids = has_data.then_some(present);
             }
@@ -91,16 +96,17 @@ pub(super) fn track(seen: &Observation, plan: &mut Plan) {
 
 /// The first value of `status.dataHolders` with a recovered map: no holder for each shard that left nothing behind.
 pub(super) fn missing(
-    seen: &Observation,
+    observed: &Observation,
     status: &ShardedPipelineStatus,
 ) -> BTreeMap<String, Vec<String>> {
     let remains = |index: &u16| {
-        seen.shards.contains_key(index) || seen.claims_of(*index).iter().any(|it| !it.is_deleted)
+        observed.shards.contains_key(index)
+            || observed.claims_of(*index).iter().any(|it| !it.is_deleted)
     };
     let (kept, gone): (Vec<u16>, Vec<u16>) = with_slots(status).into_iter().partition(remains);
     // If nothing remains, the map comes from the user's annotation and describes a new cluster.
     let gone = gone.into_iter().filter(|_| !kept.is_empty());
-    gone.map(|index| (seen.shard_name(index), Vec::new()))
+    gone.map(|index| (observed.shard_name(index), Vec::new()))
         .collect()
 }
 

@@ -28,13 +28,13 @@ pub(super) fn default_image(
 
 /// The annotation that starts a new shard with the largest grown memory limit, so that its share of the keys fits.
 pub(super) fn initial_memory(
-    seen: &Observation,
+    observed: &Observation,
     live: Option<&Pipeline>,
 ) -> Option<(String, String)> {
     let limit = if let Some(live) = live {
         live.annotations().get(label::GROWN_MEMORY).cloned()
     } else {
-        let shards = seen.shards.values();
+        let shards = observed.shards.values();
         let grown =
             shards.filter_map(|it| it.status.as_ref()?.maintenance.as_ref()?.memory.clone());
         grown.max_by_key(|it| growth::bytes(Some(it)))
@@ -43,9 +43,9 @@ pub(super) fn initial_memory(
 }
 
 /// The most urgent `Maintained` condition among the shards. One that is `Unknown` is the least urgent.
-pub(super) fn verdict(seen: &Observation) -> Option<Verdict> {
+pub(super) fn verdict(observed: &Observation) -> Option<Verdict> {
     let kind = ConditionType::Maintained;
-    let all = seen.shards.values().rev().filter_map(|shard| {
+    let all = observed.shards.values().rev().filter_map(|shard| {
         let found = kind.find(&shard.status.as_ref()?.conditions)?;
         let reason = Reason::of(found).filter(|_| found.status != "Unknown");
         Some((reason, shard, found))

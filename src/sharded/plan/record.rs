@@ -100,27 +100,33 @@ impl Record {
 
 /// Whether the garbage collector has yet to delete shards or volumes of a predecessor. Their map
 /// would describe data that is about to disappear.
-pub(super) fn has_garbage(seen: &Observation) -> bool {
+pub(super) fn has_garbage(observed: &Observation) -> bool {
     let is_garbage = |shard: &Pipeline| {
         let mut owners = shard.owner_references().iter();
         shard.metadata.deletion_timestamp.is_some()
-            || owners.any(|owner| Some(&owner.uid) != seen.parent.metadata.uid.as_ref())
+            || owners.any(|owner| Some(&owner.uid) != observed.parent.metadata.uid.as_ref())
     };
-    let unused = seen
+    let unused = observed
         .claims
         .iter()
-        .filter(|(index, _)| !seen.shards.contains_key(index));
+        .filter(|(index, _)| !observed.shards.contains_key(index));
     let mut unused = unused.flat_map(|(_, claims)| claims);
-    seen.shards.values().any(is_garbage) || unused.any(|it| it.is_dependent && !it.is_deleted)
+    observed.shards.values().any(is_garbage) || unused.any(|it| it.is_dependent && !it.is_deleted)
 }
 
 /// The newest map that a predecessor left behind. `None` if it left no data.
 ///
 /// # Errors
 /// The remedy, if there are volumes or shards without a map.
-pub(super) fn recover(seen: &Observation) -> Result<Option<Record>, String> {
-    let claims = || seen.claims.values().flatten().filter(|it| !it.is_deleted);
-    let shards = || seen.shards.values();
+pub(super) fn recover(observed: &Observation) -> Result<Option<Record>, String> {
+    let claims = || {
+        observed
+            .claims
+            .values()
+            .flatten()
+            .filter(|it| !it.is_deleted)
+    };
+    let shards = || observed.shards.values();
     let copies = claims().filter_map(|claim| claim.record.as_ref());
     let copies = copies.chain(shards().filter_map(|shard| shard.annotations().get(SLOT_MAP)));
     let newest = copies.filter_map(|text| Record::parse(text));
@@ -128,12 +134,12 @@ pub(super) fn recover(seen: &Observation) -> Result<Option<Record>, String> {
         return Ok(Some(newest));
     }
     // The annotation describes existing volumes. Without them, it must not keep a restore from running.
-    let template = &seen.parent.spec.template;
+    let template = &observed.parent.spec.template;
     let restores = template.bootstrap.is_some()
         || template.standby.is_some()
         || template.backup.iter().any(|it| it.restore_when_empty);
-    let is_leftover = restores && claims().next().is_none() && seen.shards.is_empty();
-    if let Some(given) = seen
+    let is_leftover = restores && claims().next().is_none() && observed.shards.is_empty();
+    if let Some(given) = observed
         .parent
         .annotations()
         .get(SLOT_MAP)
@@ -142,7 +148,7 @@ pub(super) fn recover(seen: &Observation) -> Result<Option<Record>, String> {
         return Record::parse(given).map(Some).ok_or_else(|| {
             format!(
                 "annotation {SLOT_MAP} must give each slot from 0 to 16383 to exactly one shard, as in {}",
-                example(seen)
+                example(observed)
             )
         });
     }
@@ -153,12 +159,12 @@ pub(super) fn recover(seen: &Observation) -> Result<Option<Record>, String> {
             "{object} exists but has no slot map, and a wrong map would erase keys. Delete it, or \
              set the annotation {SLOT_MAP} to the map that the data was written with; for empty volumes \
              that is {}",
-            example(seen)
+            example(observed)
         )),
         None => Ok(None),
     }
 }
 
-fn example(seen: &Observation) -> String {
-    serde_json::json!({ "shards": layout::even(seen.desired_shards()) }).to_string()
+fn example(observed: &Observation) -> String {
+    serde_json::json!({ "shards": layout::even(observed.desired_shards()) }).to_string()
 }

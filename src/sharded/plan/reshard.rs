@@ -37,12 +37,12 @@ fn count(number: usize) -> i32 {
 }
 
 /// Why no step may start, whatever the state of the shards.
-fn hold(seen: &Observation, status: &ShardedPipelineStatus) -> Option<String> {
-    let template = &seen.parent.spec.template;
+fn hold(observed: &Observation, status: &ShardedPipelineStatus) -> Option<String> {
+    let template = &observed.parent.spec.template;
     // The volumes get the record of a promotion before a resharding stops updating them.
-    let mut both = seen.parent.status.iter().chain([status]);
+    let mut both = observed.parent.status.iter().chain([status]);
     let holds = [
-        (seen.invalid.is_some(), "a valid spec"),
+        (observed.invalid.is_some(), "a valid spec"),
         (template.paused == Some(true), "the end of the pause"),
         (template.hibernated == Some(true), "the end of hibernation"),
         (
@@ -62,7 +62,7 @@ fn hold(seen: &Observation, status: &ShardedPipelineStatus) -> Option<String> {
         .into_iter()
         .find_map(|(holds, what)| holds.then(|| what.to_owned()))
         .or_else(|| {
-            let pod = seen.undo_pod.as_ref()?;
+            let pod = observed.undo_pod.as_ref()?;
             Some(format!("the undo or rollback in pod {pod}"))
         })
 }
@@ -70,34 +70,34 @@ fn hold(seen: &Observation, status: &ShardedPipelineStatus) -> Option<String> {
 /// A shard that does not yet serve what the map gives it, or that `next` involves and that is not in sync.
 ///
 /// The target must also be exposed, or external clients would lose access to the slots.
-fn unsettled(seen: &Observation, map: &[Slots], next: Option<&Move>) -> Option<u16> {
+fn unsettled(observed: &Observation, map: &[Slots], next: Option<&Move>) -> Option<u16> {
     let mut shards = (0..).zip(map);
     let found = shards.find(|(index, slots)| {
         let is_involved = next.is_some_and(|it| [it.source, it.target].contains(index));
-        let shard = seen.shards.get(index);
+        let shard = observed.shards.get(index);
         let held = shard.and_then(|shard| current(shard)?.slots.as_ref());
-        let is_needed = !slots.is_empty() || *index < seen.desired_shards();
+        let is_needed = !slots.is_empty() || *index < observed.desired_shards();
         let is_serving = held.map_or(!is_needed, |held| held == *slots);
         let is_target = next.is_some_and(|it| it.target == *index);
         !is_serving
-            || (is_target && external::of_shard(seen, *index).is_some())
+            || (is_target && external::of_shard(observed, *index).is_some())
             || (is_involved && !shard.is_some_and(|it| is_in_sync(it) && is_acknowledged(it)))
     });
     found.map(|(index, _)| index)
 }
 
 /// What the planner needs from the servers. Nothing while the slots are balanced.
-pub(super) fn questions(seen: &Observation, status: &ShardedPipelineStatus) -> Vec<Question> {
+pub(super) fn questions(observed: &Observation, status: &ShardedPipelineStatus) -> Vec<Question> {
     if let Some(step) = status.resharding.as_ref().and_then(|it| it.step.as_ref()) {
         return [step.source, step.target]
             .map(|index| Question::Migration(index, step.clone()))
             .into();
     }
-    let moves = layout::moves(map(status), seen.desired_shards());
-    let lacks_shards = map(status).len() < usize::from(seen.desired_shards());
+    let moves = layout::moves(map(status), observed.desired_shards());
+    let lacks_shards = map(status).len() < usize::from(observed.desired_shards());
     if lacks_shards
-        || hold(seen, status).is_some()
-        || unsettled(seen, map(status), moves.first()).is_some()
+        || hold(observed, status).is_some()
+        || unsettled(observed, map(status), moves.first()).is_some()
     {
         return Vec::new();
     }
@@ -114,10 +114,10 @@ pub(super) fn questions(seen: &Observation, status: &ShardedPipelineStatus) -> V
 }
 
 /// Plans the next change of the map. `None` if the map is as desired.
-pub(super) fn plan(seen: &Observation, plan: &mut Plan) -> Option<Delay> {
-    let desired = seen.desired_shards();
+pub(super) fn plan(observed: &Observation, plan: &mut Plan) -> Option<Delay> {
+    let desired = observed.desired_shards();
     let moves = layout::moves(map(&plan.status), desired);
-    let hold = hold(seen, &plan.status);
+    let hold = hold(observed, &plan.status);
     let open = plan
         .status
         .resharding
@@ -130,20 +130,20 @@ pub(super) fn plan(seen: &Observation, plan: &mut Plan) -> Option<Delay> {
                 && (&step.slots - &one.slots).is_empty()
         };
         let is_desired = hold.is_none() && moves.iter().any(is_part);
-        Some(step::advance(seen, &step, is_desired, plan))
+        Some(step::advance(observed, &step, is_desired, plan))
     } else if is_balanced {
-        finish(seen, plan);
+        finish(observed, plan);
         None
     } else if let Some(what) = hold {
         Some(waiting(&what))
     } else if map(&plan.status).len() < usize::from(desired) {
-        Some(add_shards(seen, plan))
-    } else if let Some(index) = unsettled(seen, map(&plan.status), moves.first()) {
-        Some(waiting_for_shard(seen, index))
+        Some(add_shards(observed, plan))
+    } else if let Some(index) = unsettled(observed, map(&plan.status), moves.first()) {
+        Some(waiting_for_shard(observed, index))
     } else if moves.is_empty() {
-        Some(remove_shards(seen, plan))
+        Some(remove_shards(observed, plan))
     } else {
-        Some(open_step(seen, &moves, plan))
+        Some(open_step(observed, &moves, plan))
     };
     let remaining = layout::moves(map(&plan.status), desired);
     let remaining: usize = remaining.iter().map(|one| one.slots.len()).sum();
@@ -159,29 +159,32 @@ fn waiting(what: &str) -> Delay {
     Delay::new(Reason::Waiting, format!("the resharding waits for {what}"))
 }
 
-fn waiting_for_shard(seen: &Observation, index: u16) -> Delay {
-    if let Some((_, why)) = external::of_shard(seen, index) {
+fn waiting_for_shard(observed: &Observation, index: u16) -> Delay {
+    if let Some((_, why)) = external::of_shard(observed, index) {
         return waiting(&format!("external access; {why}"));
     }
-    let name = seen.shard_name(index);
+    let name = observed.shard_name(index);
     waiting(&format!("{name} to be in sync and to serve its slots"))
 }
 
-fn begin(seen: &Observation, plan: &mut Plan) {
+fn begin(observed: &Observation, plan: &mut Plan) {
     if plan.status.resharding.is_some() {
         return;
     }
-    let (from, to) = (count(map(&plan.status).len()), seen.desired_shards().into());
-    plan.status.resharding = Some(Resharding::new(from, to, Time(seen.now)));
+    let (from, to) = (
+        count(map(&plan.status).len()),
+        observed.desired_shards().into(),
+    );
+    plan.status.resharding = Some(Resharding::new(from, to, Time(observed.now)));
     let note = format!("Resharding from {from} to {to} shards");
     plan.notices
         .push(Notice::new(Reason::ReshardingStarted, note));
 }
 
-fn finish(seen: &Observation, plan: &mut Plan) {
+fn finish(observed: &Observation, plan: &mut Plan) {
     if let Some(done) = plan.status.resharding.take() {
-        plan.status.last_resharded = Some(Time(seen.now));
-        let (slots, shards) = (done.moved_slots, seen.desired_shards());
+        plan.status.last_resharded = Some(Time(observed.now));
+        let (slots, shards) = (done.moved_slots, observed.desired_shards());
         let note = format!("Moved {slots} slots; the cluster has {shards} shards");
         plan.notices
             .push(Notice::new(Reason::ReshardingFinished, note));
@@ -195,18 +198,18 @@ fn resize(plan: &mut Plan, shards: u16) {
     }
 }
 
-fn add_shards(seen: &Observation, plan: &mut Plan) -> Delay {
+fn add_shards(observed: &Observation, plan: &mut Plan) -> Delay {
     let present = map(&plan.status).len();
-    for index in (0..seen.desired_shards()).skip(present) {
+    for index in (0..observed.desired_shards()).skip(present) {
         let harmless = format!("set spec.shards to {index}");
-        if seen.taken.contains(&index) {
+        if observed.taken.contains(&index) {
             return Delay::new(
                 Reason::NameTaken,
-                shards::name_is_taken(seen, index, &harmless),
+                shards::name_is_taken(observed, index, &harmless),
             );
         }
         // A server claims the slots of the keys that it finds on its volume.
-        match seen.claims_of(index).first() {
+        match observed.claims_of(index).first() {
             Some(claim) if claim.is_deleted => {
                 return waiting(&format!("the deletion of PVC {}", claim.name));
             }
@@ -215,50 +218,52 @@ fn add_shards(seen: &Observation, plan: &mut Plan) -> Delay {
                     "PVC {} exists and may hold other data, but a new shard must start empty; \
                      {harmless}, or delete the PVCs of {} if you do not need their data",
                     claim.name,
-                    seen.shard_name(index)
+                    observed.shard_name(index)
                 );
                 return Delay::new(Reason::ExistingData, message);
             }
             None => {}
         }
         // The new shard would take this pod for its own, and could receive slots just before the pod stops.
-        if let Some(pod) = seen.old_pods.get(&index) {
+        if let Some(pod) = observed.old_pods.get(&index) {
             return waiting(&format!("the deletion of pod {pod}"));
         }
     }
-    begin(seen, plan);
-    resize(plan, seen.desired_shards());
+    begin(observed, plan);
+    resize(plan, observed.desired_shards());
     waiting("the new shards")
 }
 
-fn open_step(seen: &Observation, moves: &[Move], plan: &mut Plan) -> Delay {
+fn open_step(observed: &Observation, moves: &[Move], plan: &mut Plan) -> Delay {
     let mut loads = BTreeMap::new();
     for index in moves.iter().flat_map(|one| [one.source, one.target]) {
-        let Some(load) = seen.master(index).and_then(|it| it.load.as_ref()) else {
-            let name = seen.shard_name(index);
+        let Some(load) = observed.master(index).and_then(|it| it.load.as_ref()) else {
+            let name = observed.shard_name(index);
             return waiting(&format!("the master of {name} to report its memory use"));
         };
         loads.insert(index, load);
     }
-    let is_scale_in = moves.iter().any(|one| one.source >= seen.desired_shards());
+    let is_scale_in = moves
+        .iter()
+        .any(|one| one.source >= observed.desired_shards());
     if let Some((index, needed, allowed)) = layout::overflow(moves, &loads, is_scale_in) {
         let message = format!(
             "with spec.shards {}, {} would hold about {} MiB, but its maxmemory leaves room for {} MiB; \
              {}, or raise spec.shards",
-            seen.desired_shards(),
-            seen.shard_name(index),
+            observed.desired_shards(),
+            observed.shard_name(index),
             needed.div_ceil(1 << 20),
             allowed >> 20,
-            more_max_memory(seen, index)
+            more_max_memory(observed, index)
         );
         return Delay::new(Reason::InsufficientMemory, message);
     }
     let Some(resharding) = &mut plan.status.resharding else {
-        begin(seen, plan);
+        begin(observed, plan);
         return waiting("its first step");
     };
     if resharding.moved_slots == 0
-        && let Some(why) = backup::awaited(&seen.parent, &seen.pipelines(), seen.now)
+        && let Some(why) = backup::awaited(&observed.parent, &observed.pipelines(), observed.now)
     {
         return Delay::new(Reason::Waiting, why);
     }
@@ -266,33 +271,36 @@ fn open_step(seen: &Observation, moves: &[Move], plan: &mut Plan) -> Delay {
     let next = next.and_then(|it| Some((it, loads.get(&it.source)?, loads.get(&it.target)?)));
     if let Some((next, source, target)) = next {
         if let Some(bytes) = layout::excess(next, source, target) {
-            return evict(seen, next, bytes, plan);
+            return evict(observed, next, bytes, plan);
         }
         resharding.step = Some(MigrationStep::new(
             next.source,
             next.target,
             layout::step(next, source, target),
             StepStage::Copying,
-            Time(seen.now),
+            Time(observed.now),
         ));
     }
     Delay::new(Reason::MovingSlots, "starting the next step".to_owned())
 }
 
 /// How to raise the `maxmemory` of a shard.
-fn more_max_memory(seen: &Observation, index: u16) -> String {
-    let status = seen.shards.get(&index).and_then(|it| it.status.as_ref());
+fn more_max_memory(observed: &Observation, index: u16) -> String {
+    let status = observed
+        .shards
+        .get(&index)
+        .and_then(|it| it.status.as_ref());
     if status.is_none_or(|it| it.memory.is_none_or(|it| it.max_memory_bytes.is_none())) {
         return "raise the maxmemory directive, to at most half of the memory limit".to_owned();
     }
     let grown = status.and_then(|it| it.maintenance.as_ref()?.memory.as_ref());
-    let maintenance = seen.parent.spec.template.maintenance.as_ref();
+    let maintenance = observed.parent.spec.template.maintenance.as_ref();
     let bounds = maintenance.and_then(|it| it.grow_to.as_ref());
     in_template(&Growable::Memory.raise(growth::bytes(grown), bounds))
 }
 
-fn evict(seen: &Observation, next: &Move, bytes: u64, plan: &mut Plan) -> Delay {
-    let [source, target] = [next.source, next.target].map(|index| seen.shard_name(index));
+fn evict(observed: &Observation, next: &Move, bytes: u64, plan: &mut Plan) -> Delay {
+    let [source, target] = [next.source, next.target].map(|index| observed.shard_name(index));
     plan.commands.push(Command::Evict {
         shard: next.source,
         bytes,
@@ -307,17 +315,17 @@ fn evict(seen: &Observation, next: &Move, bytes: u64, plan: &mut Plan) -> Delay 
 /// Deletes the shards beyond the desired number, then their PVCs, and then their entries in the map.
 ///
 /// They have no slots, and the other masters hold all of them.
-fn remove_shards(seen: &Observation, plan: &mut Plan) -> Delay {
-    begin(seen, plan);
+fn remove_shards(observed: &Observation, plan: &mut Plan) -> Delay {
+    begin(observed, plan);
     let moved_at = plan
         .status
         .resharding
         .as_ref()
         .and_then(|it| it.moved_at.as_ref());
-    if moved_at.is_some_and(|at| seen.now.duration_since(at.0) < REDIRECT_TIME) {
+    if moved_at.is_some_and(|at| observed.now.duration_since(at.0) < REDIRECT_TIME) {
         return waiting("clients to leave the drained shards");
     }
-    let mut drained = seen.shards.range(seen.desired_shards()..);
+    let mut drained = observed.shards.range(observed.desired_shards()..);
     if let Some(lost) = drained.find_map(|(_, shard)| loss::of(shard)) {
         let message =
             format!("a drained shard and its PVCs are kept until you acknowledge its loss. {lost}");
@@ -325,16 +333,16 @@ fn remove_shards(seen: &Observation, plan: &mut Plan) -> Delay {
     }
     let mut remains = false;
     let present = map(&plan.status).len();
-    for index in (0..).take(present).skip(seen.desired_shards().into()) {
-        if let Some(shard) = seen.shards.get(&index) {
+    for index in (0..).take(present).skip(observed.desired_shards().into()) {
+        if let Some(shard) = observed.shards.get(&index) {
             remains = true;
             if shard.metadata.deletion_timestamp.is_none() {
                 let (shard, uid) = (shard.name_any(), shard.uid().unwrap_or_default());
                 plan.deleted.push(index);
                 plan.writes.push(Write::Delete { shard, uid });
             }
-        } else if !seen.taken.contains(&index) {
-            for claim in seen.claims_of(index).iter().filter(|it| !it.is_deleted) {
+        } else if !observed.taken.contains(&index) {
+            for claim in observed.claims_of(index).iter().filter(|it| !it.is_deleted) {
                 remains = true;
                 let (claim, uid) = (claim.name.clone(), claim.uid.clone());
                 plan.writes.push(Write::DeleteClaim { claim, uid });
@@ -342,7 +350,7 @@ fn remove_shards(seen: &Observation, plan: &mut Plan) -> Delay {
         }
     }
     if !remains {
-        resize(plan, seen.desired_shards());
+        resize(plan, observed.desired_shards());
     }
     waiting("the deletion of the drained shards")
 }

@@ -22,10 +22,10 @@ use crate::{
 };
 
 /// The server image. A running cluster keeps its image when the template names none.
-pub(in crate::sharded) fn image(seen: &Observation) -> String {
-    let parent = &seen.parent;
+pub(in crate::sharded) fn image(observed: &Observation) -> String {
+    let parent = &observed.parent;
     let recorded = parent.status.as_ref().and_then(|it| it.image.as_ref());
-    let mut shards = seen.shards.values();
+    let mut shards = observed.shards.values();
     let running = shards.find_map(|it| it.spec.pipeline.image.as_ref());
     let named = parent.spec.template.pipeline.image.as_ref();
     let image = named.or(recorded).or(running);
@@ -33,11 +33,11 @@ pub(in crate::sharded) fn image(seen: &Observation) -> String {
 }
 
 /// A shard as the template describes it, for validation.
-pub(in crate::sharded) fn sample(seen: &Observation) -> Pipeline {
-    let mut pipeline = Pipeline::new(&seen.shard_name(0), from_template(seen, 0));
-    pipeline.metadata.namespace = seen.parent.namespace();
+pub(in crate::sharded) fn sample(observed: &Observation) -> Pipeline {
+    let mut pipeline = Pipeline::new(&observed.shard_name(0), from_template(observed, 0));
+    pipeline.metadata.namespace = observed.parent.namespace();
     pipeline.spec.shard = Some(Box::new(ShardSpec {
-        parent: seen.parent.name_any(),
+        parent: observed.parent.name_any(),
         version: 1,
         ..ShardSpec::default()
     }));
@@ -45,10 +45,10 @@ pub(in crate::sharded) fn sample(seen: &Observation) -> Pipeline {
 }
 
 /// The template, with references to the objects that the shards share.
-fn from_template(seen: &Observation, index: u16) -> PipelineSpec {
-    let names = Names::new(&seen.parent.name_any());
-    let mut spec = seen.parent.spec.template.clone();
-    spec.pipeline.image = Some(image(seen));
+fn from_template(observed: &Observation, index: u16) -> PipelineSpec {
+    let names = Names::new(&observed.parent.name_any());
+    let mut spec = observed.parent.spec.template.clone();
+    spec.pipeline.image = Some(image(observed));
     if let Some(auth) = &mut spec.auth {
         auth.secret.get_or_insert_with(|| PasswordSecret {
             name: names.auth_secret(),
@@ -85,26 +85,26 @@ pub(super) struct Changes {
 
 /// Compares the shards with `status`, which is recorded before any of the writes.
 pub(super) fn changes(
-    seen: &Observation,
+    observed: &Observation,
     status: &ShardedPipelineStatus,
     deleted: &[u16],
 ) -> Changes {
     let parent = ShardedPipeline {
         status: Some(status.clone()),
-        ..seen.parent.clone()
+        ..observed.parent.clone()
     };
     let is_moving = status.resharding.iter().any(|it| it.step.is_some());
     // A new image or more memory may be what a failing copy needs.
     let mut steps = status.resharding.iter().filter_map(|it| it.step.as_ref());
-    let holds_updates = steps.any(|it| !step::is_failing(it)) || seen.undo_pod.is_some();
+    let holds_updates = steps.any(|it| !step::is_failing(it)) || observed.undo_pod.is_some();
     let stage = status.restore.as_ref().map(|it| it.stage);
     let is_copying = matches!(stage, Some(RestoreStage::Surveying | RestoreStage::Copying));
     let renderer = Renderer {
-        seen,
+        observed,
         parent: &parent,
         deleted,
         record: Record::of(status),
-        updating: updating(seen, holds_updates),
+        updating: updating(observed, holds_updates),
         is_resharding: status.resharding.is_some(),
         is_moving,
         is_copying,
@@ -113,21 +113,21 @@ pub(super) fn changes(
     let mut changes = Changes::default();
     for (index, slots) in (0..).zip(&renderer.record.shards) {
         let is_leaving =
-            index >= seen.desired_shards() && slots.is_empty() && !is_moving && !is_copying;
-        match seen.shards.get(&index) {
+            index >= observed.desired_shards() && slots.is_empty() && !is_moving && !is_copying;
+        match observed.shards.get(&index) {
             Some(live) if live.metadata.deletion_timestamp.is_some() => changes.is_behind = true,
             Some(live) => renderer.update(index, live, &mut changes),
             None if is_leaving || (is_surveying && index > 0) => {}
-            None if seen.taken.contains(&index) => {
+            None if observed.taken.contains(&index) => {
                 let harmless = "give a new ShardedPipeline another name";
-                changes.blocked = Some(name_is_taken(seen, index, harmless));
+                changes.blocked = Some(name_is_taken(observed, index, harmless));
             }
-            None if seen.shards.is_empty() && seen.policies.is_err() => {
-                changes.blocked = ingress::obstacle(seen);
+            None if observed.shards.is_empty() && observed.policies.is_err() => {
+                changes.blocked = ingress::obstacle(observed);
             }
             None => {
                 changes.is_behind = true;
-                if seen.invalid.is_none() && seen.shared.blocked.is_none() {
+                if observed.invalid.is_none() && observed.shared.blocked.is_none() {
                     let desired = Box::new(renderer.render(index, None));
                     changes.writes.push(Write::Create(desired));
                 }
@@ -137,29 +137,29 @@ pub(super) fn changes(
     changes
 }
 
-pub(super) fn name_is_taken(seen: &Observation, index: u16, harmless: &str) -> String {
+pub(super) fn name_is_taken(observed: &Observation, index: u16, harmless: &str) -> String {
     format!(
         "Pipeline {} exists and is not a shard of this cluster; {harmless}, or delete that Pipeline \
          and its PVCs if you do not need its data",
-        seen.shard_name(index)
+        observed.shard_name(index)
     )
 }
 
 /// The shard that may restart pods. It keeps its turn until it is in sync again, so a template that
 /// breaks one shard reaches no other pod.
-fn updating(seen: &Observation, is_held: bool) -> Option<u16> {
+fn updating(observed: &Observation, is_held: bool) -> Option<u16> {
     let is_pending = |shard: &Pipeline| current(shard).is_some_and(|it| it.update_pending);
-    let holder = seen.shards.iter().find(|(_, shard)| {
+    let holder = observed.shards.iter().find(|(_, shard)| {
         let has_turn = shard.spec.shard.iter().any(|it| it.may_update);
         has_turn && (is_pending(shard) || !(is_in_sync(shard) || standby::is_following(shard)))
     });
-    let mut shards = seen.shards.iter();
+    let mut shards = observed.shards.iter();
     let next = shards.find(|(_, shard)| !is_held && is_pending(shard));
     holder.or(next).map(|(index, _)| *index)
 }
 
 struct Renderer<'a> {
-    seen: &'a Observation,
+    observed: &'a Observation,
     /// With the new status.
     parent: &'a ShardedPipeline,
     deleted: &'a [u16],
@@ -175,7 +175,7 @@ impl Renderer<'_> {
     fn update(&self, index: u16, live: &Pipeline, changes: &mut Changes) {
         let mut desired = self.render(index, Some(live));
         let record = desired.annotations().get(SLOT_MAP).cloned();
-        let claims = self.seen.claims_of(index).iter();
+        let claims = self.observed.claims_of(index).iter();
         let outdated = claims.filter(|claim| claim.record != record && !claim.is_deleted);
         changes.writes.extend(outdated.filter_map(|claim| {
             let (claim, record) = (claim.name.clone(), record.clone()?);
@@ -193,7 +193,7 @@ impl Renderer<'_> {
     }
 
     fn render(&self, index: u16, live: Option<&Pipeline>) -> Pipeline {
-        let (seen, parent) = (self.seen, self.parent);
+        let (observed, parent) = (self.observed, self.parent);
         let before = live.and_then(|it| it.spec.shard.as_deref());
         let slots = self.record.shards.get(usize::from(index));
         let step = self.record.step.clone();
@@ -203,7 +203,7 @@ impl Renderer<'_> {
             slots: slots.cloned().unwrap_or_default(),
             step: step.filter(|step| [step.from, step.to].contains(&index)),
             may_update: self.updating == Some(index),
-            isolated: ingress::isolated(seen, index),
+            isolated: ingress::isolated(observed, index),
             ..ShardSpec::default()
         };
         // A step rewrites only its own two shards.
@@ -216,7 +216,7 @@ impl Renderer<'_> {
         let record = kept.and_then(|it| it.annotations().get(SLOT_MAP).cloned());
 
         // With an invalid template, the shards still have to learn how an open step ended.
-        let frozen = live.filter(|_| seen.invalid.is_some());
+        let frozen = live.filter(|_| observed.invalid.is_some());
         let spec = if let Some(live) = frozen {
             let mut spec = live.spec.clone();
             if let Some(kept) = &mut spec.shard {
@@ -224,14 +224,14 @@ impl Renderer<'_> {
             }
             spec
         } else {
-            let mut spec = from_template(seen, index);
+            let mut spec = from_template(observed, index);
             spec.shard = Some(Box::new(shard));
             // Always set, so that a change on the shard is reverted.
             spec.hibernated = Some(spec.hibernated == Some(true) && !self.is_moving);
             spec.paused.get_or_insert(false);
             // A fenced target would reject the source's last writes before the cut-over.
             spec.read_only &= self.record.step.iter().all(|step| step.to != index);
-            backup::adapt(&mut spec, parent, seen.now);
+            backup::adapt(&mut spec, parent, observed.now);
             if let Some(status) = &parent.status {
                 standby::adapt(&mut spec, status);
             }
@@ -252,10 +252,10 @@ impl Renderer<'_> {
                 .map(|(key, it)| (key.clone(), it.clone())),
         );
         annotations.extend(maintenance::default_image(parent, &spec, live));
-        annotations.extend(maintenance::initial_memory(seen, live));
-        let mut pipeline = Pipeline::new(&seen.shard_name(index), spec);
+        annotations.extend(maintenance::initial_memory(observed, live));
+        let mut pipeline = Pipeline::new(&observed.shard_name(index), spec);
         pipeline.metadata.namespace = parent.namespace();
-        pipeline.metadata.owner_references = Some(seen.owners());
+        pipeline.metadata.owner_references = Some(observed.owners());
         pipeline.metadata.labels = Some(labels);
         pipeline.metadata.annotations = Some(annotations);
         hash::stamp(pipeline)

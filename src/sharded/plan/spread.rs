@@ -23,8 +23,8 @@ pub(super) fn is_switching(shard: &Pipeline) -> bool {
 }
 
 /// The switchover that takes a master from a crowded node to one with at least two masters fewer.
-pub(super) fn switchover(seen: &Observation) -> Option<Write> {
-    let (spec, shards) = (&seen.parent.spec, || seen.shards.values());
+pub(super) fn switchover(observed: &Observation) -> Option<Write> {
+    let (spec, shards) = (&observed.parent.spec, || observed.shards.values());
     let is_enabled = spec.spread_masters != Some(false)
         && spec.template.automatic_failover != Some(false)
         && spec.template.paused != Some(true);
@@ -37,7 +37,7 @@ pub(super) fn switchover(seen: &Observation) -> Option<Write> {
     }
     let count = |node: &str| masters.get(node).copied().unwrap_or(0);
     let options = shards()
-        .filter(|it| may_move(it, seen.now))
+        .filter(|it| may_move(it, observed.now))
         .flat_map(|shard| {
             let here = master_node(shard).map_or(0, count);
             let servers = shard.status.iter().flat_map(|status| &status.nodes);

@@ -31,8 +31,8 @@ pub(super) fn is_surveying(status: &ShardedPipelineStatus) -> bool {
 }
 
 /// The first value of `status.standby`. Volumes of a cluster that has served keep their data.
-pub(super) fn begin(seen: &Observation, recovered: Option<&Record>) -> Option<ShardedStandby> {
-    seen.parent.spec.template.standby.as_ref()?;
+pub(super) fn begin(observed: &Observation, recovered: Option<&Record>) -> Option<ShardedStandby> {
+    observed.parent.spec.template.standby.as_ref()?;
     let slot_map = match recovered {
         Some(record) if record.standby == Some(StandbyData::Copy) => record.shards.clone(),
         Some(_) => return None,
@@ -52,29 +52,30 @@ fn stage(shard: &Pipeline) -> FollowStage {
     progress(shard).map_or(FollowStage::Pending, |it| it.stage)
 }
 
-fn has_partial_copy(seen: &Observation) -> bool {
-    seen.shards.values().any(|it| stage(it).is_under_way())
+fn has_partial_copy(observed: &Observation) -> bool {
+    observed.shards.values().any(|it| stage(it).is_under_way())
 }
 
 /// Why the template must not lack `standby`. The API server checks only the stage of the parent, which may be behind.
-pub(in crate::sharded) fn refusal(seen: &Observation) -> Option<String> {
+pub(in crate::sharded) fn refusal(observed: &Observation) -> Option<String> {
     let why = "spec.template.standby: cannot be removed before promotion; add it again, and set its promote to WhenFenced or Force";
-    (seen.parent.spec.template.standby.is_none() && has_partial_copy(seen)).then(|| why.to_owned())
+    (observed.parent.spec.template.standby.is_none() && has_partial_copy(observed))
+        .then(|| why.to_owned())
 }
 
 /// Updates `status.standby`, and gives the status the source's slot map.
-pub(super) fn advance(seen: &Observation, status: &mut ShardedPipelineStatus) {
+pub(super) fn advance(observed: &Observation, status: &mut ShardedPipelineStatus) {
     let Some(map) = &mut status.slot_map else {
         return;
     };
-    if status.standby.is_none() && has_partial_copy(seen) {
+    if status.standby.is_none() && has_partial_copy(observed) {
         status.standby = Some(ShardedStandby {
             slot_map: map.shards.clone(),
             ..ShardedStandby::default()
         });
     }
-    let Some(spec) = &seen.parent.spec.template.standby else {
-        status.standby.take_if(|_| !has_partial_copy(seen));
+    let Some(spec) = &observed.parent.spec.template.standby else {
+        status.standby.take_if(|_| !has_partial_copy(observed));
         return;
     };
     let standby = status.standby.as_mut();
@@ -82,7 +83,7 @@ pub(super) fn advance(seen: &Observation, status: &mut ShardedPipelineStatus) {
         return;
     };
     if standby.slot_map.is_empty() {
-        let found = seen.shards.get(&0).and_then(current);
+        let found = observed.shards.get(&0).and_then(current);
         if let Some(found) = found.filter(|it| !it.source_slot_map.is_empty()) {
             standby.slot_map.clone_from(&found.source_slot_map);
             map.shards.clone_from(&found.source_slot_map);
@@ -91,18 +92,18 @@ pub(super) fn advance(seen: &Observation, status: &mut ShardedPipelineStatus) {
     }
     let indexes = (0..).take(standby.slot_map.len().max(1));
     let shards: Vec<(u16, Option<&Pipeline>)> = indexes
-        .map(|index| (index, seen.shards.get(&index)))
+        .map(|index| (index, observed.shards.get(&index)))
         .collect();
-    standby.stage = next_stage(seen, standby.stage, spec.promote, &shards);
+    standby.stage = next_stage(observed, standby.stage, spec.promote, &shards);
     let has_begun = matches!(
         standby.stage,
         FollowStage::Promoting | FollowStage::Promoted
     );
     standby.forced |= has_begun && spec.promote == Promote::Force;
-    let lags = seen.shards.values().filter_map(progress);
+    let lags = observed.shards.values().filter_map(progress);
     standby.lag_seconds = lags.filter_map(|it| it.lag_seconds).max();
     standby.waiting_for = if has_begun || spec.promote != Promote::Never {
-        waiting_for(seen, &shards, has_begun)
+        waiting_for(observed, &shards, has_begun)
     } else {
         Vec::new()
     };
@@ -111,15 +112,15 @@ pub(super) fn advance(seen: &Observation, status: &mut ShardedPipelineStatus) {
 }
 
 fn next_stage(
-    seen: &Observation,
+    observed: &Observation,
     before: FollowStage,
     promote: Promote,
     shards: &[(u16, Option<&Pipeline>)],
 ) -> FollowStage {
     let all = |holds: fn(&Pipeline) -> bool| shards.iter().all(|(_, it)| it.is_some_and(holds));
-    let any = |wanted: FollowStage| seen.shards.values().any(|it| stage(it) == wanted);
-    let template = &seen.parent.spec.template;
-    let may_begin = seen.invalid.is_none()
+    let any = |desired: FollowStage| observed.shards.values().any(|it| stage(it) == desired);
+    let template = &observed.parent.spec.template;
+    let may_begin = observed.invalid.is_none()
         && template.paused != Some(true)
         && template.hibernated != Some(true);
     let is_due = match promote {
@@ -154,7 +155,7 @@ fn has_finished(shard: &Pipeline) -> bool {
 
 /// Begins with [`AWAITS_FENCE`] only if nothing else is missing in any shard.
 fn waiting_for(
-    seen: &Observation,
+    observed: &Observation,
     shards: &[(u16, Option<&Pipeline>)],
     has_begun: bool,
 ) -> Vec<String> {
@@ -163,7 +164,7 @@ fn waiting_for(
         if shard.is_some_and(|it| has_finished(it) || (!has_begun && is_at_fence(it))) {
             continue;
         }
-        let name = seen.shard_name(*index);
+        let name = observed.shard_name(*index);
         let status = shard.filter(|it| current(it).is_some());
         let status = status.and_then(|it| it.status.as_ref());
         let own = status.map_or(&[][..], |it| &it.waiting_for);
@@ -222,11 +223,11 @@ pub(super) fn is_following(shard: &Pipeline) -> bool {
 }
 
 /// The condition `Following` of the shard that most needs attention.
-pub(super) fn verdict(seen: &Observation, status: &ShardedPipelineStatus) -> Option<Verdict> {
-    let is_awake = seen.parent.spec.template.hibernated != Some(true);
+pub(super) fn verdict(observed: &Observation, status: &ShardedPipelineStatus) -> Option<Verdict> {
+    let is_awake = observed.parent.spec.template.hibernated != Some(true);
     let standby = unpromoted(status).filter(|_| is_awake)?;
     let own = (0..).take(standby.slot_map.len().max(1)).map(|index| {
-        let shard = seen.shards.get(&index);
+        let shard = observed.shards.get(&index);
         match shard.and_then(|it| Some((it.name_any(), following(it)?))) {
             Some((name, it)) => (
                 it.status == "True",
@@ -239,7 +240,7 @@ pub(super) fn verdict(seen: &Observation, status: &ShardedPipelineStatus) -> Opt
                 "the shards are being promoted".to_owned(),
             ),
             None => {
-                let message = format!("waiting for {}", seen.shard_name(index));
+                let message = format!("waiting for {}", observed.shard_name(index));
                 (false, Reason::Syncing, message)
             }
         }
@@ -256,9 +257,12 @@ pub(super) fn verdict(seen: &Observation, status: &ShardedPipelineStatus) -> Opt
 }
 
 /// The condition `Available` of a standby that follows its source, and therefore has no masters by design.
-pub(super) fn availability(seen: &Observation, status: &ShardedPipelineStatus) -> Option<Verdict> {
+pub(super) fn availability(
+    observed: &Observation,
+    status: &ShardedPipelineStatus,
+) -> Option<Verdict> {
     let standby = unpromoted(status).filter(|it| it.stage == FollowStage::Following)?;
-    let following = verdict(seen, status)?;
+    let following = verdict(observed, status)?;
     let lag = match standby.lag_seconds.unwrap_or_default() {
         0 => "less than 1 s".to_owned(),
         seconds => format!("at least {seconds} s"),
@@ -271,8 +275,8 @@ pub(super) fn availability(seen: &Observation, status: &ShardedPipelineStatus) -
 }
 
 /// The warning about a `standby` that has no effect.
-pub(super) fn warning(seen: &Observation, status: &ShardedPipelineStatus) -> Option<String> {
-    let spec = seen.parent.spec.template.standby.as_ref()?;
+pub(super) fn warning(observed: &Observation, status: &ShardedPipelineStatus) -> Option<String> {
+    let spec = observed.parent.spec.template.standby.as_ref()?;
     let is_spent = status.standby.is_none() || spec.promote == Promote::Never;
     (status.slot_map.is_some() && unpromoted(status).is_none() && is_spent).then(|| {
         "spec.template.standby is ignored because the cluster has its own data; remove it. To follow a source, \

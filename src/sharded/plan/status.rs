@@ -41,13 +41,13 @@ pub(super) struct Findings {
 }
 
 /// Completes the status of `plan`.
-pub(super) fn complete(seen: &Observation, findings: &Findings, plan: &mut Plan) {
-    let served = count(seen, &mut plan.status);
-    let unready = phase(seen, findings, &plan.status);
+pub(super) fn complete(observed: &Observation, findings: &Findings, plan: &mut Plan) {
+    let served = count(observed, &mut plan.status);
+    let unready = phase(observed, findings, &plan.status);
     let status = &mut plan.status;
     let phase = unready.as_ref().map_or("Ready", |(it, _)| it.as_str());
     status.phase = Some(phase.to_owned());
-    let (doubts, caveats) = caveats(seen, status);
+    let (doubts, caveats) = caveats(observed, status);
     status.phase_reason = unready.as_ref().map(|(_, why)| why.clone()).or(caveats);
 
     let delay = findings.resharding.as_ref();
@@ -75,27 +75,27 @@ pub(super) fn complete(seen: &Observation, findings: &Findings, plan: &mut Plan)
     let of_spec = invalid.or_else(|| Some((Reason::SpecWarning, doubts?)));
     let is_held = matches!(unready, Some((Reason::Paused | Reason::Hibernated, _)));
     let ready = judged(ConditionType::Ready, unready);
-    let progress = condition::progress(&ready, obstacle(seen, findings), is_held);
+    let progress = condition::progress(&ready, obstacle(observed, findings), is_held);
     let mut verdicts = vec![
-        standby::availability(seen, status)
+        standby::availability(observed, status)
             .unwrap_or_else(|| judged(ConditionType::Available, unserved)),
         ready,
         Verdict::new(ConditionType::Resharding, is_resharding, state, detail),
         judged(ConditionType::SpecAccepted, of_spec),
     ];
-    verdicts.extend(standby::verdict(seen, status));
-    verdicts.extend(backup::verdicts(&seen.parent, &seen.pipelines()));
+    verdicts.extend(standby::verdict(observed, status));
+    verdicts.extend(backup::verdicts(&observed.parent, &observed.pipelines()));
     verdicts.extend(
         [
-            external::verdict(seen),
-            loss::verdict(seen),
-            maintenance::verdict(seen),
+            external::verdict(observed),
+            loss::verdict(observed),
+            maintenance::verdict(observed),
             progress,
         ]
         .into_iter()
         .flatten(),
     );
-    name_chart_values(seen, &mut verdicts, &mut status.phase_reason);
+    name_chart_values(observed, &mut verdicts, &mut status.phase_reason);
     let conditions = &mut status.conditions;
     plan.notices
         .extend(verdicts.iter().filter_map(|it| notice(it, conditions)));
@@ -107,14 +107,18 @@ pub(super) fn complete(seen: &Observation, findings: &Findings, plan: &mut Plan)
     condition::merge(
         conditions,
         &verdicts,
-        seen.parent.metadata.generation,
-        seen.now,
+        observed.parent.metadata.generation,
+        observed.now,
     );
 }
 
 /// Rewrites the remedies of a cluster that the chart made.
-fn name_chart_values(seen: &Observation, verdicts: &mut [Verdict], reason: &mut Option<String>) {
-    if let Some(values) = seen.parent.annotations().get(label::CHART_VALUES) {
+fn name_chart_values(
+    observed: &Observation,
+    verdicts: &mut [Verdict],
+    reason: &mut Option<String>,
+) {
+    if let Some(values) = observed.parent.annotations().get(label::CHART_VALUES) {
         for message in verdicts.iter_mut().map(|it| &mut it.message).chain(reason) {
             *message = in_values(message, values);
         }
@@ -122,16 +126,16 @@ fn name_chart_values(seen: &Observation, verdicts: &mut [Verdict], reason: &mut 
 }
 
 /// What only the user can end: an invalid spec, or whatever stalls a shard that has the current one.
-fn obstacle(seen: &Observation, findings: &Findings) -> Option<(Reason, String)> {
+fn obstacle(observed: &Observation, findings: &Findings) -> Option<(Reason, String)> {
     // A new cluster is also `Invalid` while it waits for a Secret.
     let invalid = findings.invalid.as_ref();
-    if let Some(why) = invalid.filter(|it| seen.shared.blocked.as_ref() != Some(it)) {
+    if let Some(why) = invalid.filter(|it| observed.shared.blocked.as_ref() != Some(it)) {
         return Some((Reason::InvalidSpec, why.clone()));
     }
     if findings.pending.is_some() {
         return None;
     }
-    seen.shards.values().find_map(|shard| {
+    observed.shards.values().find_map(|shard| {
         let stalled = ConditionType::Stalled.find(&shard.status.as_ref()?.conditions)?;
         let reason = Reason::of(stalled)?;
         let message = format!("{}: {}", shard.name_any(), stalled.message);
@@ -160,14 +164,20 @@ fn notice(verdict: &Verdict, before: &[Condition]) -> Option<Notice> {
 }
 
 /// The warnings about the spec, and those together with the fence: all that a user would not expect of a `Ready` cluster.
-fn caveats(seen: &Observation, status: &ShardedPipelineStatus) -> (Option<String>, Option<String>) {
-    let template = &seen.parent.spec.template;
+fn caveats(
+    observed: &Observation,
+    status: &ShardedPipelineStatus,
+) -> (Option<String>, Option<String>) {
+    let template = &observed.parent.spec.template;
     let join = |all: &[String]| (!all.is_empty()).then(|| all.join("; "));
-    let mut all = warning::of_spec(&seen.parent.metadata, "spec.template", template);
-    all.extend(seen.warnings.iter().cloned());
-    all.extend(refused::of_shards(&seen.parent.name_any(), &seen.shards));
-    all.extend(ingress::warning(seen));
-    all.extend(standby::warning(seen, status));
+    let mut all = warning::of_spec(&observed.parent.metadata, "spec.template", template);
+    all.extend(observed.warnings.iter().cloned());
+    all.extend(refused::of_shards(
+        &observed.parent.name_any(),
+        &observed.shards,
+    ));
+    all.extend(ingress::warning(observed));
+    all.extend(standby::warning(observed, status));
     let warnings = join(&all);
     if standby::unpromoted(status).is_some() {
         all.push("it is a standby, and serves no clients until it is promoted".to_owned());
@@ -179,21 +189,21 @@ fn caveats(seen: &Observation, status: &ShardedPipelineStatus) -> (Option<String
 }
 
 /// Sets the plain fields, and returns the number of slots that have a master.
-fn count(seen: &Observation, status: &mut ShardedPipelineStatus) -> usize {
-    let (name, shards) = (seen.parent.name_any(), || seen.shards.values());
+fn count(observed: &Observation, status: &mut ShardedPipelineStatus) -> usize {
+    let (name, shards) = (observed.parent.name_any(), || observed.shards.values());
     let ready = shards().filter(|it| is_ready(it)).count();
     let map = status
         .slot_map
         .iter()
         .flat_map(|map| (0..).zip(&map.shards));
-    let served = map.filter(|(index, _)| seen.shards.get(index).is_some_and(is_serving));
+    let served = map.filter(|(index, _)| observed.shards.get(index).is_some_and(is_serving));
     let served: usize = served.map(|(_, slots)| slots.len()).sum();
     let sizes = shards().filter_map(|it| it.status.as_ref()?.volume_size.as_ref());
-    status.observed_generation = seen.parent.metadata.generation;
-    status.shards = seen.shards.len().try_into().ok();
+    status.observed_generation = observed.parent.metadata.generation;
+    status.shards = observed.shards.len().try_into().ok();
     status.ready_shards = ready.try_into().ok();
     let followed = standby::unpromoted(status).map(|it| it.slot_map.len().max(1));
-    let desired = followed.unwrap_or_else(|| seen.desired_shards().into());
+    let desired = followed.unwrap_or_else(|| observed.desired_shards().into());
     status.shards_column = Some(format!("{ready}/{desired}"));
     status.served_slots = served.try_into().ok();
     status.volume_size = sizes.min_by_key(|size| quantity::milli(size)).cloned();
@@ -203,13 +213,13 @@ fn count(seen: &Observation, status: &mut ShardedPipelineStatus) -> usize {
         Component::Data.as_str(),
         label::SHARDED_PIPELINE
     ));
-    if seen.invalid.is_none() {
-        status.external = seen.shared.exposure.seed.iter().cloned().collect();
-        status.binding = seen.shared.has_binding.then(|| BindingReference {
+    if observed.invalid.is_none() {
+        status.external = observed.shared.exposure.seed.iter().cloned().collect();
+        status.binding = observed.shared.has_binding.then(|| BindingReference {
             name: Names::new(&name).binding_secret(),
         });
     }
-    status.backup = backup::status(&seen.parent, &seen.pipelines());
+    status.backup = backup::status(&observed.parent, &observed.pipelines());
     served
 }
 
@@ -222,11 +232,11 @@ fn is_serving(shard: &Pipeline) -> bool {
 
 /// The phase and its explanation, unless the cluster is ready.
 fn phase(
-    seen: &Observation,
+    observed: &Observation,
     findings: &Findings,
     status: &ShardedPipelineStatus,
 ) -> Option<(Reason, String)> {
-    let shards = || seen.shards.values();
+    let shards = || observed.shards.values();
     let phase_of = |shard: &Pipeline| shard.status.as_ref().and_then(|it| it.phase);
     let about = |shard: &Pipeline| {
         let status = shard.status.as_ref();
@@ -240,16 +250,16 @@ fn phase(
         .filter(|it| it.needs_user())
         .map(|it| it.message.clone());
     let is_backing_off = status.resharding.iter().any(|it| it.step.is_some());
-    let failure = seen.failure.clone().filter(|_| !is_backing_off);
-    let template = &seen.parent.spec.template;
+    let failure = observed.failure.clone().filter(|_| !is_backing_off);
+    let template = &observed.parent.spec.template;
     let is_asleep = template.hibernated == Some(true);
     let awake = shards().find(|it| is_asleep && phase_of(it) != Some(Phase::Hibernated));
-    let restoring = backup::verdicts(&seen.parent, &seen.pipelines()).into_iter();
+    let restoring = backup::verdicts(&observed.parent, &observed.pipelines()).into_iter();
     let restoring = restoring.filter(|it| it.kind == ConditionType::Restored);
     let restoring = restoring.map(|it| it.message).next();
     let is_restoring = status.restore.iter().any(ShardedRestore::is_under_way);
     let is_new = status.resharding.is_none()
-        && (seen.shards.is_empty()
+        && (observed.shards.is_empty()
             || status.slot_map.is_none()
             || shards().any(|it| phase_of(it).is_none_or(|it| it == Phase::Pending)));
     let unready = shards().find(|it| !is_ready(it)).map(about);

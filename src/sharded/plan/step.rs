@@ -48,7 +48,7 @@ pub(super) fn is_failing(step: &MigrationStep) -> bool {
 
 /// One step, and the masters that answered.
 struct Stage<'a> {
-    seen: &'a Observation,
+    observed: &'a Observation,
     step: &'a MigrationStep,
     source: Option<&'a Server>,
     target: Option<&'a Server>,
@@ -56,16 +56,16 @@ struct Stage<'a> {
 
 /// Plans what comes next. A step that is no longer `is_desired` is dropped if its cut-over has not begun.
 pub(super) fn advance(
-    seen: &Observation,
+    observed: &Observation,
     step: &MigrationStep,
     is_desired: bool,
     plan: &mut Plan,
 ) -> Delay {
     let stage = Stage {
-        seen,
+        observed,
         step,
-        source: seen.master(step.source),
-        target: seen.master(step.target),
+        source: observed.master(step.source),
+        target: observed.master(step.target),
     };
     let delay = match step.stage {
         StepStage::Copying | StepStage::CuttingOver if stage.has_moved() => stage.commit(plan),
@@ -78,7 +78,7 @@ pub(super) fn advance(
 
 impl Stage<'_> {
     fn subject(&self) -> String {
-        let [from, to] = self.shards().map(|index| self.seen.shard_name(index));
+        let [from, to] = self.shards().map(|index| self.observed.shard_name(index));
         format!("slots {} from {from} to {to}", self.step.slots)
     }
 
@@ -87,19 +87,19 @@ impl Stage<'_> {
     }
 
     fn age(&self) -> Duration {
-        let age = self.seen.now.duration_since(self.step.started_at.0);
+        let age = self.observed.now.duration_since(self.step.started_at.0);
         age.try_into().unwrap_or_default()
     }
 
     fn at(&self, stage: StepStage) -> MigrationStep {
         let mut step = self.step.clone();
-        (step.stage, step.started_at) = (stage, Time(self.seen.now));
+        (step.stage, step.started_at) = (stage, Time(self.observed.now));
         step
     }
 
     /// The step at `stage`, with the target's present servers as the copies of its keys.
     fn with_copies(&self, stage: StepStage) -> MigrationStep {
-        let servers = self.seen.servers_of(self.step.target).iter();
+        let servers = self.observed.servers_of(self.step.target).iter();
         let mut step = self.at(stage);
         step.copies = servers.map(|it| it.id.clone()).collect();
         step
@@ -115,7 +115,7 @@ impl Stage<'_> {
         let mut servers = self
             .shards()
             .into_iter()
-            .flat_map(|index| self.seen.servers_of(index));
+            .flat_map(|index| self.observed.servers_of(index));
         servers.any(|server| server.owner == Some(shard))
     }
 
@@ -133,7 +133,7 @@ impl Stage<'_> {
     /// Whether the copy may lack keys. Redis drops the imported commands that it rejects, and still completes the migration.
     fn has_rejected(&self) -> bool {
         self.target
-            .is_some_and(|master| master.rejected != self.seen.notes.rejected)
+            .is_some_and(|master| master.rejected != self.observed.notes.rejected)
     }
 
     /// Whether `job` is this step's migration, and can still succeed.
@@ -150,10 +150,10 @@ impl Stage<'_> {
     /// Whether every server of the target has the keys.
     fn is_replicated(&self) -> bool {
         let ([_, job], index) = (self.jobs(), self.step.target);
-        let servers = self.seen.servers_of(index).iter();
+        let servers = self.observed.servers_of(index).iter();
         let copies = 1 + servers.filter(|server| server.has_caught_up).count();
         let pods = self
-            .seen
+            .observed
             .shards
             .get(&index)
             .map(|it| it.spec.pipeline.replicas);
@@ -166,13 +166,13 @@ impl Stage<'_> {
     /// A shard of the step that is not ready for it.
     fn unsettled(&self) -> Option<u16> {
         self.shards().into_iter().find(|index| {
-            let shard = self.seen.shards.get(index);
+            let shard = self.observed.shards.get(index);
             !shard.is_some_and(|shard| is_in_sync(shard) && is_acknowledged(shard))
         })
     }
 
     fn waiting_for_shard(&self, index: u16) -> Delay {
-        let name = self.seen.shard_name(index);
+        let name = self.observed.shard_name(index);
         self.waiting(&format!("all servers and Dukes of {name} to be in sync"))
     }
 
@@ -244,7 +244,7 @@ impl Stage<'_> {
         let masters = [self.source, self.target].into_iter().flatten();
         let errors = masters.filter_map(|master| master.error.as_deref());
         let errors: Vec<&str> = self
-            .seen
+            .observed
             .failure
             .as_deref()
             .into_iter()
@@ -279,7 +279,7 @@ impl Stage<'_> {
             self.cancel(plan);
             return None;
         }
-        let (source, failure) = (self.step.source, self.seen.failure.as_ref());
+        let (source, failure) = (self.step.source, self.observed.failure.as_ref());
         let is_overdue = self.age() >= CUT_OVER_LIMIT;
         if self.is_replicated() && self.is_announced(plan) && !(is_overdue && failure.is_some()) {
             self.copy_functions(plan);
@@ -302,8 +302,8 @@ impl Stage<'_> {
     /// A shard whose master did not answer the operator, but may well be running.
     fn silent(&self) -> Option<u16> {
         self.shards().into_iter().find(|index| {
-            let shard = self.seen.shards.get(index);
-            self.seen.master(*index).is_none() && shard.is_some_and(|it| !has_lost_master(it))
+            let shard = self.observed.shards.get(index);
+            self.observed.master(*index).is_none() && shard.is_some_and(|it| !has_lost_master(it))
         })
     }
 
@@ -312,7 +312,7 @@ impl Stage<'_> {
     }
 
     fn waiting_for_master(&self, index: u16) -> Delay {
-        let name = self.seen.shard_name(index);
+        let name = self.observed.shard_name(index);
         self.waiting(&format!("the master of {name} to answer"))
     }
 
@@ -320,11 +320,11 @@ impl Stage<'_> {
     fn is_announced(&self, plan: &Plan) -> bool {
         let record = Record::of(&plan.status);
         self.shards().into_iter().all(|index| {
-            let is_told = self.seen.shards.get(&index).is_some_and(|shard| {
+            let is_told = self.observed.shards.get(&index).is_some_and(|shard| {
                 let step = shard.spec.shard.as_ref().map(|it| &it.step);
                 step == Some(&record.step) && is_acknowledged(shard)
             });
-            let mut claims = self.seen.claims_of(index).iter();
+            let mut claims = self.observed.claims_of(index).iter();
             let has_step =
                 |text: &str| Record::parse(text).is_some_and(|it| it.step == record.step);
             is_told && claims.all(|it| it.is_deleted || it.record.as_deref().is_some_and(has_step))
@@ -332,8 +332,8 @@ impl Stage<'_> {
     }
 
     fn ask_user(&self, plan: &mut Plan) -> Option<Delay> {
-        let [source, target] = self.shards().map(|index| self.seen.shard_name(index));
-        let decision = self.seen.parent.annotations().get(SLOT_OWNER);
+        let [source, target] = self.shards().map(|index| self.observed.shard_name(index));
+        let decision = self.observed.parent.annotations().get(SLOT_OWNER);
         if decision == Some(&target) {
             return self.commit(plan);
         }
@@ -382,7 +382,7 @@ impl Stage<'_> {
         }
         let resharding = plan.status.resharding.as_mut()?;
         resharding.moved_slots += i32::try_from(step.slots.len()).unwrap_or_default();
-        resharding.moved_at = Some(Time(self.seen.now));
+        resharding.moved_at = Some(Time(self.observed.now));
         if step.stage == StepStage::Copying {
             let note = format!(
                 "The move of {} completed before the operator had announced it, so a failover at that moment could have \
@@ -442,7 +442,7 @@ impl Stage<'_> {
     fn is_accounted_for(&self, target: &Server, plan: &mut Plan) -> bool {
         let (index, copies) = (self.step.target, &self.step.copies);
         let has_aof =
-            target.snapshot == Snapshot::Unneeded && !self.seen.claims_of(index).is_empty();
+            target.snapshot == Snapshot::Unneeded && !self.observed.claims_of(index).is_empty();
         if has_aof || copies.is_empty() || copies.contains(&target.id) {
             return true;
         }
@@ -450,8 +450,8 @@ impl Stage<'_> {
             "the servers restarted just after the move of {}, and may lack those keys",
             self.subject()
         );
-        let shard = self.seen.shards.get(&index);
-        shard.is_some_and(|shard| loss::report(self.seen, shard, &what, plan))
+        let shard = self.observed.shards.get(&index);
+        shard.is_some_and(|shard| loss::report(self.observed, shard, &what, plan))
     }
 
     fn save_target(&self, source: &Server, target: &Server, plan: &mut Plan) {

@@ -48,12 +48,12 @@ fn shrinking() -> World {
     let mut world = World::new(&json!({ "shards": 2, "template": template }));
     let map = json!({ "shards": ["0-8189", "8190-16379", "16380-16383"] }).to_string();
     world
-        .seen
+        .observed
         .parent
         .annotations_mut()
         .insert(SLOT_MAP.to_owned(), map);
     world.run_until(|world| world.status().resharding.is_some());
-    world.seen.parent.annotations_mut().clear();
+    world.observed.parent.annotations_mut().clear();
     world
 }
 
@@ -64,7 +64,7 @@ fn a_ready_cluster_needs_no_write_and_no_server() {
     let plan = world.plan();
     assert_eq!(&plan.status, world.status());
     assert_eq!((plan.writes, plan.commands), (vec![], vec![]));
-    assert!(world.seen.servers.is_empty());
+    assert!(world.observed.servers.is_empty());
     assert_eq!(plan.status.shards_column.as_deref(), Some("3/3"));
     assert_eq!(plan.status.served_slots, Some(16_384));
 }
@@ -74,8 +74,8 @@ fn shards_share_one_password_and_one_certificate() {
     let template = json!({ "auth": {}, "tls": { "issuerRef": { "name": "ca" } } });
     let mut world = World::new(&json!({ "shards": 2, "template": template }));
     world.reconcile(usize::MAX);
-    assert_eq!(world.seen.shards.len(), 2);
-    for (index, shard) in &world.seen.shards {
+    assert_eq!(world.observed.shards.len(), 2);
+    for (index, shard) in &world.observed.shards {
         let spec = json!(shard.spec);
         assert_eq!(spec["auth"]["secret"]["name"], "pipeline-shop-auth");
         assert_eq!(spec["tls"], json!({ "secretName": "pipeline-shop-issued" }));
@@ -88,10 +88,13 @@ fn shards_share_one_password_and_one_certificate() {
 fn three_shards_grow_to_five_and_shrink_to_two() {
     let mut world = World::ready(3);
     for shards in [5, 2] {
-        world.seen.parent.spec.shards = shards;
+        world.observed.parent.spec.shards = shards;
         world.settle();
     }
-    assert_eq!((world.seen.shards.len(), world.seen.claims.len()), (2, 2));
+    assert_eq!(
+        (world.observed.shards.len(), world.observed.claims.len()),
+        (2, 2)
+    );
     let finished = world
         .events
         .iter()
@@ -106,8 +109,8 @@ fn a_resharding_waits_for_an_undo() {
     for shards in [1, 3] {
         let mut world = World::ready(2);
         let map = world.status().slot_map.clone();
-        world.seen.undo_pod = Some("undo-shop-s1-x".to_owned());
-        world.seen.parent.spec.shards = shards;
+        world.observed.undo_pod = Some("undo-shop-s1-x".to_owned());
+        world.observed.parent.spec.shards = shards;
         for _ in 0..5 {
             world.reconcile(usize::MAX);
             world.tick();
@@ -116,7 +119,7 @@ fn a_resharding_waits_for_an_undo() {
         assert_eq!((&status.slot_map, &status.resharding), (&map, &None));
         let mut messages = status.conditions.iter().map(|it| &it.message);
         assert!(messages.any(|it| it.contains("pod undo-shop-s1-x")));
-        world.seen.undo_pod = None;
+        world.observed.undo_pod = None;
         world.settle();
     }
 }
@@ -125,19 +128,19 @@ fn a_resharding_waits_for_an_undo() {
 fn a_shard_is_added_again_only_after_its_old_pods_are_gone() {
     let mut world = World::ready(1);
     let old_pod = "pipeline-shop-s1-1";
-    world.seen.old_pods.insert(1, old_pod.to_owned());
-    world.seen.parent.spec.shards = 2;
+    world.observed.old_pods.insert(1, old_pod.to_owned());
+    world.observed.parent.spec.shards = 2;
     for _ in 0..5 {
         world.reconcile(usize::MAX);
         world.tick();
     }
-    assert_eq!(world.seen.shards.len(), 1);
+    assert_eq!(world.observed.shards.len(), 1);
     let mut messages = world.status().conditions.iter().map(|it| &it.message);
     assert!(messages.any(|it| it.contains(&format!("the deletion of pod {old_pod}"))));
 
-    world.seen.old_pods.clear();
+    world.observed.old_pods.clear();
     world.settle();
-    assert_eq!(world.seen.shards.len(), 2);
+    assert_eq!(world.observed.shards.len(), 2);
 }
 
 #[test]
@@ -152,7 +155,7 @@ fn a_server_that_ignores_the_hold_is_reported() {
 fn a_new_shard_has_the_latest_functions_before_its_first_slot() {
     let mut world = World::ready(2);
     world.library.extend([(0, 1), (1, 1)]);
-    world.seen.parent.spec.shards = 3;
+    world.observed.parent.spec.shards = 3;
     world.run_until(is_at(StepStage::CuttingOver));
     assert_eq!(world.library[&2], 1);
     world.library.insert(0, 2);
@@ -174,7 +177,7 @@ fn a_resharding_survives_every_fault_at_every_point() {
         |world| [0, 1].into_iter().for_each(|it| world.kill_master(it)),
         |world| [0, 1, 2].into_iter().for_each(|it| world.kill_master(it)),
         World::recreate,
-        |world| world.seen.parent.status = None,
+        |world| world.observed.parent.status = None,
     ];
     let mut world = shrinking();
     let mut points = 0;
@@ -207,7 +210,7 @@ fn a_lagging_replica_of_the_target_prevents_the_cut_over() {
         world.reconcile(usize::MAX);
     }
     assert!(is_at(StepStage::Copying)(&world) && !is_released(&world));
-    let mut shards = world.seen.shards.values();
+    let mut shards = world.observed.shards.values();
     assert!(
         shards.all(|it| spec(it).step.is_none()),
         "failover stays possible"
@@ -235,7 +238,7 @@ fn the_loss_of_both_masters_in_a_cut_over_needs_a_decision() {
             .contains(SLOT_OWNER)
     );
     world.settle();
-    assert!(!world.seen.parent.annotations().contains_key(SLOT_OWNER));
+    assert!(!world.observed.parent.annotations().contains_key(SLOT_OWNER));
 }
 
 #[test]
@@ -249,11 +252,11 @@ fn a_failing_copy_backs_off_and_is_reported() {
     assert_eq!(world.step().unwrap().attempts, 6);
     assert_eq!(world.resharding_reason(), "MigrationFailing");
     let mut updated = world.clone();
-    let status = updated.seen.shards.get_mut(&1).unwrap().status.as_mut();
+    let status = updated.observed.shards.get_mut(&1).unwrap().status.as_mut();
     status.unwrap().shard.as_mut().unwrap().update_pending = true;
     updated.reconcile(usize::MAX);
     assert!(
-        spec(&updated.seen.shards[&1]).may_update,
+        spec(&updated.observed.shards[&1]).may_update,
         "an update may cure it"
     );
     world.settle();
@@ -263,7 +266,7 @@ fn a_failing_copy_backs_off_and_is_reported() {
 fn a_scale_in_that_does_not_fit_moves_no_slot() {
     let mut world = World::ready(3);
     world.maxmemory = 8 << 20;
-    world.seen.parent.spec.shards = 2;
+    world.observed.parent.spec.shards = 2;
     for _ in 0..3 {
         world.reconcile(usize::MAX);
         world.tick();
@@ -285,7 +288,7 @@ fn a_scale_in_that_does_not_fit_moves_no_slot() {
 fn a_full_cache_shrinks() {
     let mut world = World::ready(2);
     (world.maxmemory, world.is_cache) = (8 << 20, true);
-    world.seen.parent.spec.shards = 1;
+    world.observed.parent.spec.shards = 1;
     world.settle();
     assert!(!world.events.contains(&"InsufficientMemory"));
 }
@@ -294,7 +297,7 @@ fn a_full_cache_shrinks() {
 fn a_slot_that_fills_a_cache_is_reduced_before_it_moves() {
     let mut world = World::ready(2);
     (world.maxmemory, world.is_cache) = (8 << 20, true);
-    world.seen.parent.spec.shards = 1;
+    world.observed.parent.spec.shards = 1;
     world.run_until(|world| world.status().resharding.is_some());
     let plan = world.plan_if(|server| {
         server.load.as_mut().unwrap().keys.insert(16_383, 8000);
@@ -309,9 +312,9 @@ fn a_slot_that_fills_a_cache_is_reduced_before_it_moves() {
 #[test]
 fn a_resharding_can_be_reversed_during_a_copy() {
     let mut world = World::ready(1);
-    world.seen.parent.spec.shards = 2;
+    world.observed.parent.spec.shards = 2;
     world.run_until(|world| !world.commands.is_empty());
-    world.seen.parent.spec.shards = 1;
+    world.observed.parent.spec.shards = 1;
     world.settle();
     assert!(!is_released(&world));
 }
@@ -320,8 +323,8 @@ fn a_resharding_can_be_reversed_during_a_copy() {
 fn hibernation_waits_for_the_cut_over() {
     let mut world = shrinking();
     world.run_until(is_at(StepStage::CuttingOver));
-    world.seen.parent.spec.template.hibernated = Some(true);
-    let is_asleep = |world: &World| world.seen.shards[&0].spec.hibernated == Some(true);
+    world.observed.parent.spec.template.hibernated = Some(true);
+    let is_asleep = |world: &World| world.observed.shards[&0].spec.hibernated == Some(true);
     world.run_until(is_asleep);
     assert!(world.step().is_none() && is_released(&world));
     assert_eq!(world.status().progress.as_deref(), Some("50%"));
@@ -351,11 +354,11 @@ fn volumes_without_an_aof_are_saved_after_each_step() {
 #[test]
 fn a_recreated_object_starts_with_the_map_of_its_volumes() {
     let mut world = World::ready(2);
-    world.seen.parent.spec.shards = 3;
+    world.observed.parent.spec.shards = 3;
     world.settle();
     let map = world.status().slot_map.clone().unwrap();
-    world.seen.parent.spec.shards = 2;
-    world.seen.parent.spec.template.bootstrap = Some(BootstrapSpec::default());
+    world.observed.parent.spec.shards = 2;
+    world.observed.parent.spec.template.bootstrap = Some(BootstrapSpec::default());
     world.recreate();
     world.reconcile(usize::MAX);
     assert_eq!(world.status().restore, None);
@@ -369,7 +372,7 @@ fn a_leftover_map_annotation_does_not_prevent_a_restore() {
     let mut world = World::new(&json!({ "shards": 2, "template": { "bootstrap": bootstrap } }));
     let map = json!({ "shards": ["0-16383"] }).to_string();
     world
-        .seen
+        .observed
         .parent
         .annotations_mut()
         .insert(SLOT_MAP.to_owned(), map);
@@ -380,25 +383,25 @@ fn a_leftover_map_annotation_does_not_prevent_a_restore() {
 #[test]
 fn a_shard_that_was_paused_or_hibernated_alone_is_reverted() {
     let mut world = World::ready(2);
-    let shard = &mut world.seen.shards.get_mut(&1).unwrap().spec;
+    let shard = &mut world.observed.shards.get_mut(&1).unwrap().spec;
     (shard.paused, shard.hibernated) = (Some(true), Some(true));
     world.reconcile(usize::MAX);
-    let shard = &world.seen.shards[&1].spec;
+    let shard = &world.observed.shards[&1].spec;
     assert_eq!((shard.paused, shard.hibernated), (Some(false), Some(false)));
 }
 
 #[test]
 fn the_shards_of_a_deleted_predecessor_are_awaited_and_orphans_adopted() {
     let mut world = World::ready(2);
-    world.seen.parent.status = None;
-    world.seen.parent.metadata.uid = Some("2".to_owned());
+    world.observed.parent.status = None;
+    world.observed.parent.metadata.uid = Some("2".to_owned());
     let plan = world.plan();
     assert_eq!((plan.status.slot_map, plan.writes), (None, vec![]));
-    for shard in world.seen.shards.values_mut() {
+    for shard in world.observed.shards.values_mut() {
         shard.owner_references_mut().clear();
     }
     world.settle();
-    assert_eq!(world.seen.shards[&1].owner_references()[0].uid, "2");
+    assert_eq!(world.observed.shards[&1].owner_references()[0].uid, "2");
 }
 
 #[test]
@@ -408,16 +411,16 @@ fn volumes_of_unknown_origin_are_never_used() {
         ..Claim::default()
     }];
     let mut new = World::new(&json!({}));
-    new.seen.claims.insert(1, claim.clone());
+    new.observed.claims.insert(1, claim.clone());
     new.reconcile(usize::MAX);
-    assert_eq!((new.phase(), new.seen.shards.len()), ("Invalid", 0));
+    assert_eq!((new.phase(), new.observed.shards.len()), ("Invalid", 0));
 
     let mut growing = World::ready(1);
-    growing.seen.claims.insert(1, claim);
-    growing.seen.parent.spec.shards = 2;
+    growing.observed.claims.insert(1, claim);
+    growing.observed.parent.spec.shards = 2;
     growing.reconcile(usize::MAX);
     assert_eq!(
-        (growing.resharding_reason(), growing.seen.shards.len()),
+        (growing.resharding_reason(), growing.observed.shards.len()),
         ("ExistingData", 1)
     );
 }
@@ -425,16 +428,19 @@ fn volumes_of_unknown_origin_are_never_used() {
 #[test]
 fn a_pipeline_with_the_name_of_a_shard_is_left_alone() {
     let mut world = World::new(&json!({ "shards": 2 }));
-    world.seen.taken.push(1);
+    world.observed.taken.push(1);
     world.reconcile(usize::MAX);
-    assert_eq!((world.phase(), world.seen.shards.len()), ("Degraded", 1));
+    assert_eq!(
+        (world.phase(), world.observed.shards.len()),
+        ("Degraded", 1)
+    );
 }
 
 #[test]
 fn an_invalid_template_reaches_no_shard() {
     let mut world = World::ready(2);
-    world.seen.parent.spec.template.pipeline.replicas = 1;
-    world.seen.invalid = Some("spec.template.pipeline.replicas: too few".to_owned());
+    world.observed.parent.spec.template.pipeline.replicas = 1;
+    world.observed.invalid = Some("spec.template.pipeline.replicas: too few".to_owned());
     let plan = world.plan();
     assert_eq!(
         (plan.status.phase.as_deref(), plan.writes),
@@ -450,12 +456,12 @@ fn one_shard_at_a_time_may_restart_pods() {
         if let Some(index) = down {
             world.kill_master(index);
         }
-        for (index, shard) in &mut world.seen.shards {
+        for (index, shard) in &mut world.observed.shards {
             let status = shard.status.as_mut().unwrap().shard.as_mut().unwrap();
             status.update_pending = pending.contains(index);
         }
         world.reconcile(usize::MAX);
-        let shards = world.seen.shards.values().map(spec);
+        let shards = world.observed.shards.values().map(spec);
         shards
             .filter(|it| it.may_update)
             .map(|it| it.index)
@@ -471,12 +477,12 @@ fn one_shard_at_a_time_may_restart_pods() {
 #[test]
 fn masters_leave_a_crowded_node_one_at_a_time() {
     let mut world = World::ready(3);
-    for shard in world.seen.shards.values_mut() {
+    for shard in world.observed.shards.values_mut() {
         shard.status.as_mut().unwrap().nodes[0].node = Some("crowded".to_owned());
     }
-    world.seen.parent.spec.spread_masters = Some(false);
+    world.observed.parent.spec.spread_masters = Some(false);
     assert_eq!(world.plan().writes, []);
-    world.seen.parent.spec.spread_masters = None;
+    world.observed.parent.spec.spread_masters = None;
     let writes = world.plan().writes;
     assert!(matches!(&writes[..], [Write::Switchover { pod, .. }] if pod == "pod-1"));
     world.reconcile(usize::MAX);

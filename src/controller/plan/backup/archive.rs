@@ -7,9 +7,9 @@ use super::verdict;
 use crate::{
     api::{BackupStatus, ConditionType, Reason, Verdict, condition, mover::Task},
     controller::{
-        memory::BackupState,
         observe::mover::MoverPod,
-        plan::input::{backup::Request, view::Situation},
+        plan::input::{backup::Request, view::GroupView},
+        state::BackupState,
     },
 };
 
@@ -27,7 +27,7 @@ pub(super) struct Archive {
 impl Archive {
     /// Updates the ranges and flushes in `stored`. `None` if the spec has no archive.
     pub(super) fn observe(
-        now: &Situation<'_>,
+        now: &GroupView<'_>,
         request: &Request,
         stored: &mut BackupStatus,
         state: &mut BackupState,
@@ -36,11 +36,12 @@ impl Archive {
             stored.set_archive(&[], &[], false);
             return None;
         };
-        let pod = now.seen.mover(Task::Archive);
+        let pod = now.observed.mover(Task::Archive);
         let pod = pod.filter(|pod| pod.store.as_ref() == Some(&request.store));
-        let before = condition::holds(&now.seen.status.conditions, ConditionType::Archiving);
+        let before = condition::holds(&now.observed.status.conditions, ConditionType::Archiving);
         let Some(status) = pod.and_then(MoverPod::status::<Status>) else {
-            let is_recent = |seen: Timestamp| now.seen.time.duration_since(seen) < PATIENCE;
+            let is_recent =
+                |observed: Timestamp| now.observed.time.duration_since(observed) < PATIENCE;
             let is_brief = pod.is_some() && state.archiver_seen.is_some_and(is_recent);
             let found = match before {
                 Some(true) if is_brief => working(),
@@ -52,7 +53,7 @@ impl Archive {
                 needs_backup_since: None,
             });
         };
-        state.archiver_seen = Some(now.seen.time);
+        state.archiver_seen = Some(now.observed.time);
         let found = match judge(&status, interval) {
             // Until the archiver follows a server, it does not know whether the stored stream continues.
             (Reason::AsWanted, _) if !status.streaming && before != Some(true) => starting(),
@@ -63,7 +64,7 @@ impl Archive {
             let remedy = "; automatic backups are suspended, so run kubectl pipeline backup ";
             verdict
                 .message
-                .extend([remedy, now.wanted.names.pipeline()]);
+                .extend([remedy, now.desired.names.pipeline()]);
         }
         // An archiver that has not read the store yet has empty lists.
         if status.stored.is_some() || !status.ranges.is_empty() {
@@ -87,15 +88,18 @@ fn starting() -> (Reason, String) {
     (Reason::NotYet, "waiting for the archiver".to_owned())
 }
 
-fn silence(now: &Situation<'_>) -> (Reason, String) {
-    if let Some(trouble) = now.seen.mover_trouble(Task::Archive, &now.wanted.names) {
+fn silence(now: &GroupView<'_>) -> (Reason, String) {
+    if let Some(trouble) = now
+        .observed
+        .mover_trouble(Task::Archive, &now.desired.names)
+    {
         return (Reason::PodsStuck, trouble);
     }
-    let pod = now.seen.mover(Task::Archive);
+    let pod = now.observed.mover(Task::Archive);
     let pod = pod
         .filter(|it| it.answer.given().is_none())
         .map(|it| &it.facts);
-    let running = pod.filter(|it| it.ready && it.has_been_so_for(PATIENCE, now.seen.time));
+    let running = pod.filter(|it| it.ready && it.has_been_so_for(PATIENCE, now.observed.time));
     running.map_or_else(starting, |pod| {
         let message = format!(
             "{} does not respond; check that the operator can reach its port {STATUS_PORT}",

@@ -12,17 +12,17 @@ use super::{archive::Archive, verdict};
 use crate::{
     api::{BackupStatus, ConditionType, Reason, StoredBackup, Verdict, label, mover::Task},
     controller::{
-        memory::Outcomes,
         observe::{
             MainContainer,
             job::{BackupJob, JobState},
             mover::MoverPod,
         },
         plan::{
-            input::{backup::Request, view::Situation},
+            input::{backup::Request, view::GroupView},
             objects::Changes,
             step::{Action, ApiRequest, Step},
         },
+        state::Outcomes,
     },
     kubernetes::kind::{Kind, Object, ObjectId},
     render::{self, hash},
@@ -35,7 +35,7 @@ const PAUSE: SignedDuration = SignedDuration::from_mins(2);
 
 /// The backups in the spec's store.
 pub(super) struct Backups<'a> {
-    now: &'a Situation<'a>,
+    now: &'a GroupView<'a>,
     request: &'a Request,
     id: ObjectId,
     cron_job: Option<&'a CronJob>,
@@ -54,14 +54,19 @@ pub(super) struct Backups<'a> {
 impl<'a> Backups<'a> {
     /// Updates the backups in `stored` from the newest report.
     pub(super) fn observe(
-        now: &'a Situation<'a>,
+        now: &'a GroupView<'a>,
         request: &'a Request,
         stored: &mut BackupStatus,
     ) -> Self {
-        let seen = now.seen;
-        let jobs = || seen.jobs.iter().filter(|job| job.store == request.store);
+        let observed = now.observed;
+        let jobs = || {
+            observed
+                .jobs
+                .iter()
+                .filter(|job| job.store == request.store)
+        };
         let reports = jobs()
-            .flat_map(|job| seen.pods_of(job))
+            .flat_map(|job| observed.pods_of(job))
             .filter_map(completed);
         let known = stored.backups.first().map(|it| it.time.0);
         let reports = reports.filter(|it| Some(it.backup.completed) >= known);
@@ -76,7 +81,7 @@ impl<'a> Backups<'a> {
         let succeeded = jobs().filter(|job| job.state == JobState::Succeeded);
         let times = succeeded.map(|job| job.created);
         let last_success = times.chain(newest.as_ref().map(|it| it.time.0)).max();
-        let mut conditions = seen.status.conditions.iter();
+        let mut conditions = observed.status.conditions.iter();
         let message = match &report {
             Some(report) => report.prune_failure.as_ref().map(|it| &it.message),
             // The report is gone with its pod.
@@ -87,12 +92,12 @@ impl<'a> Backups<'a> {
         let fork = message.filter(|it| fork::is_reported(it)).cloned();
         let id = ObjectId {
             kind: Kind::CronJob,
-            name: Task::Backup.name(&now.wanted.names),
+            name: Task::Backup.name(&now.desired.names),
         };
         Self {
             now,
             request,
-            cron_job: seen.live.get(&id).and_then(Object::downcast),
+            cron_job: observed.live.get(&id).and_then(Object::downcast),
             id,
             newest,
             prune_failure: report.and_then(|it| it.prune_failure),
@@ -119,17 +124,17 @@ impl<'a> Backups<'a> {
 
     /// Why a Job, or its last attempt, failed or cannot start.
     fn failure(&self, job: &BackupJob) -> Option<(Reason, String)> {
-        let (seen, name) = (self.now.seen, &job.name);
+        let (observed, name) = (self.now.observed, &job.name);
         let of_pod = |pod: &MoverPod| match pod.status() {
             Some(Report::Completed(_)) => None,
             Some(Report::Failed(it)) => Some((Reason::from(it.cause), format!("{name}: {it}"))),
-            None if pod.facts.is_over() => Some((Reason::BackupFailed, seen.trouble_of(pod)?)),
-            None => Some((Reason::PodsStuck, seen.trouble_of(pod)?)),
+            None if pod.facts.is_over() => Some((Reason::BackupFailed, observed.trouble_of(pod)?)),
+            None => Some((Reason::PodsStuck, observed.trouble_of(pod)?)),
         };
-        let found = seen.pods_of(job).rev().find_map(of_pod);
+        let found = observed.pods_of(job).rev().find_map(of_pod);
         found.or_else(|| match &job.state {
             JobState::Succeeded => None,
-            JobState::Active => Some((Reason::PodsStuck, seen.mover_warning(name)?)),
+            JobState::Active => Some((Reason::PodsStuck, observed.mover_warning(name)?)),
             JobState::Failed { message, .. } => Some((
                 Reason::BackupFailed,
                 format!("{name}: {message}; see kubectl describe job {name}"),
@@ -166,7 +171,7 @@ impl<'a> Backups<'a> {
         }
         match &self.prune_failure {
             None if self.has_held => {
-                let name = self.now.wanted.names.pipeline();
+                let name = self.now.desired.names.pipeline();
                 let held = "backups from before a loss of data are held";
                 (
                     Reason::AsWanted,
@@ -184,7 +189,7 @@ impl<'a> Backups<'a> {
     /// Unlike [`Self::overdue`], this does not rely on the CronJob, whose status stands still while it skips runs.
     fn is_too_old(&self) -> bool {
         let both = self.last_success.zip(self.request.age_max);
-        both.is_some_and(|(time, limit)| self.now.seen.time.duration_since(time) > limit)
+        both.is_some_and(|(time, limit)| self.now.observed.time.duration_since(time) > limit)
     }
 
     /// The scheduled time of a backup that should have completed by now.
@@ -193,7 +198,7 @@ impl<'a> Backups<'a> {
         let scheduled = status.last_schedule_time.as_ref()?.0;
         let completed = status.last_successful_time.as_ref().map(|it| it.0);
         let is_missing = completed.max(self.last_success) < Some(scheduled);
-        let is_late = self.now.seen.time.duration_since(scheduled) > OVERDUE;
+        let is_late = self.now.observed.time.duration_since(scheduled) > OVERDUE;
         (is_missing && is_late && !self.request.is_suspended).then_some(scheduled)
     }
 
@@ -204,7 +209,7 @@ impl<'a> Backups<'a> {
         };
         let template = cron_job.spec.job_template.metadata.as_ref();
         let revision = template.and_then(|it| it.annotations.as_ref()?.get(label::MADE_FOR));
-        let jobs = &self.now.seen.jobs;
+        let jobs = &self.now.observed.jobs;
         if jobs.iter().any(BackupJob::is_active) {
             let outdated = jobs.iter().filter(|job| Some(&job.revision) != revision);
             return outdated.filter_map(|job| self.cancel(job)).collect();
@@ -218,7 +223,7 @@ impl<'a> Backups<'a> {
 
     /// Deletes an outdated Job that is stuck or waiting to retry, since it blocks the corrected one.
     fn cancel(&self, job: &BackupJob) -> Option<Step> {
-        let mut pods = self.now.seen.pods_of(job);
+        let mut pods = self.now.observed.pods_of(job);
         if !job.is_active() || pods.any(|pod| pod.facts.main == MainContainer::Running) {
             return None;
         }
@@ -238,10 +243,10 @@ impl<'a> Backups<'a> {
 
     /// Whether a backup would find a replica, or the master of a group without replicas.
     fn has_source(&self) -> bool {
-        let mut pods = self.now.seen.data.iter().map(|pod| &pod.facts);
+        let mut pods = self.now.observed.data.iter().map(|pod| &pod.facts);
         pods.any(|pod| match pod.role.as_deref() {
             Some(label::ROLE_REPLICA) => pod.ready,
-            Some(label::ROLE_MASTER) => pod.ready && self.now.wanted.data == 1,
+            Some(label::ROLE_MASTER) => pod.ready && self.now.desired.data == 1,
             Some(_) | None => false,
         })
     }
@@ -257,7 +262,7 @@ impl<'a> Backups<'a> {
             1 => SignedDuration::from_mins(10),
             _ => SignedDuration::from_hours(1),
         };
-        self.now.seen.time.duration_since(*at) < pause
+        self.now.observed.time.duration_since(*at) < pause
     }
 
     /// Why a backup should not wait for the schedule.
@@ -273,7 +278,7 @@ impl<'a> Backups<'a> {
         if self.is_too_old() {
             return Some("the last backup is older than the schedule allows");
         }
-        if let Some(shard) = &self.now.wanted.shard {
+        if let Some(shard) = &self.now.desired.shard {
             if shard.backups.needed_after.iter().any(|it| last < it.0) {
                 return Some("a resharding needs a backup of every shard");
             }
@@ -285,16 +290,16 @@ impl<'a> Backups<'a> {
         // The archiver takes a moment to find a new backup. If it keeps asking, the pauses double.
         let pause = last.duration_since(since).max(PAUSE);
         let is_due = last.as_second() < since.as_second()
-            || self.now.seen.time.duration_since(last) >= pause;
+            || self.now.observed.time.duration_since(last) >= pause;
         is_due.then_some("the archive needs a backup to start from")
     }
 
     /// The name depends only on observed state, so a repeated plan creates no second Job.
     fn start(&self, cron_job: &CronJob, why: &str) -> Step {
-        let jobs = self.now.seen.jobs.iter().map(|job| job.uid.as_str());
+        let jobs = self.now.observed.jobs.iter().map(|job| job.uid.as_str());
         let state: String = jobs
             .chain(cron_job.metadata.uid.as_deref())
-            .chain(self.now.seen.live.get(&self.id).map(Object::hash))
+            .chain(self.now.observed.live.get(&self.id).map(Object::hash))
             .chain(self.newest.as_ref().map(|it| it.id.as_str()))
             .collect();
         let suffix = hash::digest(state.as_bytes());

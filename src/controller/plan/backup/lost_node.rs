@@ -8,12 +8,12 @@ use jiff::SignedDuration;
 use crate::{
     api::mover::Task,
     controller::{
-        memory::BackupState,
         observe::{Answer, Hindrance, mover::MoverPod},
         plan::{
-            input::{mode::Change, view::Situation},
+            input::{mode::Change, view::GroupView},
             step::{Action, Removal, Step},
         },
+        state::BackupState,
     },
 };
 
@@ -21,8 +21,8 @@ use crate::{
 const SILENCE_MAX: SignedDuration = SignedDuration::from_secs(20);
 const GRACE_SECONDS: u32 = 10;
 
-pub(super) fn steps(now: &Situation<'_>, state: &mut BackupState) -> Vec<Step> {
-    let (movers, silent) = (&now.seen.movers, &mut state.silent_movers);
+pub(super) fn steps(now: &GroupView<'_>, state: &mut BackupState) -> Vec<Step> {
+    let (movers, silent) = (&now.observed.movers, &mut state.silent_movers);
     silent.retain(|uid, _| movers.iter().any(|pod| pod.facts.uid == *uid));
     // If no server answers either, the operator may be the one that is partitioned.
     let is_connected = now.servers().next().is_some();
@@ -31,7 +31,7 @@ pub(super) fn steps(now: &Situation<'_>, state: &mut BackupState) -> Vec<Step> {
         // A pod that never answered may be behind a network policy, as its replacement would be.
         let since = match (&pod.answer, silent.get_mut(&pod.facts.uid)) {
             (Answer::Missing(_), Some(since)) if is_connected => {
-                Some(*since.get_or_insert(now.seen.time))
+                Some(*since.get_or_insert(now.observed.time))
             }
             (Answer::Given(_), _) => {
                 silent.insert(pod.facts.uid.clone(), None);
@@ -40,18 +40,18 @@ pub(super) fn steps(now: &Situation<'_>, state: &mut BackupState) -> Vec<Step> {
             (Answer::Missing(_) | Answer::NotAsked, _) => None,
         };
         let is_silent =
-            since.is_some_and(|since| now.seen.time.duration_since(since) >= SILENCE_MAX);
+            since.is_some_and(|since| now.observed.time.duration_since(since) >= SILENCE_MAX);
         steps.extend(removal(now, pod, is_silent));
     }
     steps.retain(|_| now.may(Change::PodRemoval));
     steps
 }
 
-fn removal(now: &Situation<'_>, pod: &MoverPod, is_silent: bool) -> Option<Step> {
+fn removal(now: &GroupView<'_>, pod: &MoverPod, is_silent: bool) -> Option<Step> {
     let facts = &pod.facts;
     let has_lost_node = facts.hindrance == Some(Hindrance::SilentKubelet)
         && (pod.task == Task::Backup || matches!(pod.answer, Answer::Missing(_)));
-    let (grace_period, why) = if facts.is_overdue(now.seen.time) {
+    let (grace_period, why) = if facts.is_overdue(now.observed.time) {
         (0, "its node has not confirmed that it stopped")
     } else if !facts.terminating && (is_silent || has_lost_node) {
         (GRACE_SECONDS, "it no longer responds")

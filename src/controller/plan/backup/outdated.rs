@@ -4,12 +4,12 @@ use pipeline_mover_api::fork;
 
 use crate::{
     api::{ConditionType, Reason, Verdict},
-    controller::plan::input::view::Situation,
+    controller::plan::input::view::GroupView,
 };
 
 /// The verdict on `Restored`, given those on `BackedUp` and `Archiving`. `None` leaves the condition as it is.
-pub(super) fn verdict(now: &Situation<'_>, verdicts: &[Verdict]) -> Option<Verdict> {
-    let (kind, status) = (ConditionType::Restored, &now.seen.status);
+pub(super) fn verdict(now: &GroupView<'_>, verdicts: &[Verdict]) -> Option<Verdict> {
+    let (kind, status) = (ConditionType::Restored, &now.observed.status);
     status.restore.as_ref()?.history.as_ref()?;
     let reported = verdicts.iter().find(|it| fork::is_outdated(&it.message));
     let state = if let Some(reported) = reported {

@@ -21,7 +21,7 @@ use crate::{
     api::{Reason, directive::value::OURS},
     controller::{
         observe::{DataPod, MainContainer},
-        plan::input::view::Situation,
+        plan::input::view::GroupView,
     },
     kubernetes::kind::{Kind, ObjectId},
     redis_client::node::{NodeReport, WriteLog},
@@ -32,27 +32,27 @@ use crate::{
 
 /// The files as they stand.
 #[must_use]
-pub fn present(now: &Situation<'_>) -> Option<Files> {
-    let names = &now.wanted.names;
+pub fn present(now: &GroupView<'_>) -> Option<Files> {
+    let names = &now.desired.names;
     let id = ObjectId {
         kind: Kind::ConfigMap,
         name: names.data(),
     };
-    Files::read(names, now.seen.live.get(&id)?.downcast()?)
+    Files::read(names, now.observed.live.get(&id)?.downcast()?)
 }
 
 /// The same, or the files that a deleted Pipeline of this name has left.
-pub(crate) fn present_or_orphaned(now: &Situation<'_>) -> Option<Files> {
-    let mut orphans = now.seen.lost.values();
-    present(now).or_else(|| orphans.find_map(|it| Files::read(&now.wanted.names, it.downcast()?)))
+pub(crate) fn present_or_orphaned(now: &GroupView<'_>) -> Option<Files> {
+    let mut orphans = now.observed.lost.values();
+    present(now).or_else(|| orphans.find_map(|it| Files::read(&now.desired.names, it.downcast()?)))
 }
 
 /// Why a server's first log of writes is not whole, if that is so. Whoever starts with the directive reads that log and
 /// nothing else, so that until then nobody is started with it.
 #[must_use]
-pub fn unfinished_log(now: &Situation<'_>, pod: &DataPod) -> Option<String> {
-    let is_wanted = writes_log(&now.wanted.config.file.text);
-    let report = pod.answer.given().filter(|_| is_wanted)?;
+pub fn unfinished_log(now: &GroupView<'_>, pod: &DataPod) -> Option<String> {
+    let is_desired = writes_log(&now.desired.config.file.text);
+    let report = pod.answer.given().filter(|_| is_desired)?;
     let name = &pod.facts.name;
     if !keeps_log(report, "yes") {
         return Some(format!("{name} has not started writing its AOF yet"));
@@ -90,8 +90,8 @@ fn keeps_log(report: &NodeReport, wish: &str) -> bool {
 
 /// What a text has to say besides so that who starts with it reads what servers wrote last: these begin and end to keep a
 /// log at once, whatever else holds the wanted text up.
-fn logging(now: &Situation<'_>, settings: &Settings, text: &str) -> Option<&'static str> {
-    let wish = now.wanted.config.live.get("appendonly")?.to_lowercase();
+fn logging(now: &GroupView<'_>, settings: &Settings, text: &str) -> Option<&'static str> {
+    let wish = now.desired.config.live.get("appendonly")?.to_lowercase();
     let all_say_so =
         now.master_answers() && answering(now).all(|(_, report)| keeps_log(report, &wish));
     match (wish.as_str(), writes_log(text)) {
@@ -102,19 +102,19 @@ fn logging(now: &Situation<'_>, settings: &Settings, text: &str) -> Option<&'sta
 }
 
 /// The data pods that answer, with their answers.
-fn answering<'a>(now: &Situation<'a>) -> impl Iterator<Item = (&'a DataPod, &'a NodeReport)> {
-    let data = now.seen.data.iter();
+fn answering<'a>(now: &GroupView<'a>) -> impl Iterator<Item = (&'a DataPod, &'a NodeReport)> {
+    let data = now.observed.data.iter();
     data.filter_map(|pod| Some((pod, pod.answer.given()?)))
 }
 
-fn silent<'a>(now: &Situation<'a>) -> impl Iterator<Item = &'a DataPod> {
-    let data = now.seen.data.iter();
+fn silent<'a>(now: &GroupView<'a>) -> impl Iterator<Item = &'a DataPod> {
+    let data = now.observed.data.iter();
     data.filter(|pod| pod.answer.given().is_none())
 }
 
 /// Data pods that have to start anew to have what the spec asks for, by uid.
 #[must_use]
-pub fn restarts(now: &Situation<'_>, settings: &Settings) -> BTreeSet<String> {
+pub fn restarts(now: &GroupView<'_>, settings: &Settings) -> BTreeSet<String> {
     let Some(files) = present(now) else {
         return BTreeSet::new();
     };
@@ -130,7 +130,7 @@ pub fn restarts(now: &Situation<'_>, settings: &Settings) -> BTreeSet<String> {
     if settings.differs || ignores_its_file(now, &files) {
         return uids;
     }
-    let name = name_of(&now.wanted.config.file.text);
+    let name = name_of(&now.desired.config.file.text);
     let started_otherwise = answering(now)
         .filter(|(_, report)| told_name(&report.config).is_some_and(|told| told != name))
         .map(|(pod, _)| pod.facts.uid.clone());
@@ -140,7 +140,7 @@ pub fn restarts(now: &Situation<'_>, settings: &Settings) -> BTreeSet<String> {
 
 /// Whether the pod with the candidate has started anew without reading it: its command reads
 /// something else, and to restart it again would change nothing.
-fn ignores_its_file(now: &Situation<'_>, files: &Files) -> bool {
+fn ignores_its_file(now: &GroupView<'_>, files: &Files) -> bool {
     files.candidate.as_ref().is_some_and(|candidate| {
         answering(now).any(|(pod, report)| {
             pod.facts.name == candidate.pod
@@ -152,13 +152,13 @@ fn ignores_its_file(now: &Situation<'_>, files: &Files) -> bool {
 
 /// The files as they should be now, `next` being the pod that is about to be replaced.
 #[must_use]
-pub fn decide(now: &Situation<'_>, settings: &Settings, next: Option<&DataPod>) -> Files {
-    let highest = now.seen.data.iter().map(|pod| pod.ordinal);
+pub fn decide(now: &GroupView<'_>, settings: &Settings, next: Option<&DataPod>) -> Files {
+    let highest = now.observed.data.iter().map(|pod| pod.ordinal);
     let existing = highest.max().map_or(0, |ordinal| ordinal.saturating_add(1));
     // One that may not leave yet is made anew, and needs its file then.
     let pods = now.holders_end().max(existing);
     let is_bounded = now.durability().when_cut_off() == Durability::Bounded;
-    let wish = &now.wanted.config.file;
+    let wish = &now.desired.config.file;
     let Some(present) = present(now) else {
         return Files {
             proven: wish.text.clone(),
@@ -187,7 +187,7 @@ pub fn decide(now: &Situation<'_>, settings: &Settings, next: Option<&DataPod>) 
 }
 
 fn choose(
-    now: &Situation<'_>,
+    now: &GroupView<'_>,
     settings: &Settings,
     next: Option<&DataPod>,
     present: &Files,
@@ -221,23 +221,23 @@ fn choose(
 
 /// The names of directives that running servers were given. One that was taken out of the spec stays among them until every
 /// server has answered that it went back to its default, and the `proven` text would not give it to the next one that starts.
-fn live(now: &Situation<'_>, settings: &Settings, present: &Files, proven: &str) -> String {
-    let wish = &now.wanted.config.file.live;
+fn live(now: &GroupView<'_>, settings: &Settings, present: &Files, proven: &str) -> String {
+    let wish = &now.desired.config.file.live;
     if silent(now).next().is_none() && !settings.differs && proven == readable_text(now, present) {
         return wish.clone();
     }
-    let wanted: BTreeSet<&str> = wish.split(' ').collect();
+    let desired: BTreeSet<&str> = wish.split(' ').collect();
     let former = present
         .live
         .split(' ')
-        .filter(|name| !wanted.contains(name));
+        .filter(|name| !desired.contains(name));
     let all: Vec<&str> = wish.split(' ').chain(former).collect();
     all.join(" ").trim().to_owned()
 }
 
 /// Whether the pod that tries the wanted text has come up with it. While there is a master that means a copy of its data, too:
 /// some lines keep a server from reading what is there.
-fn is_proven(now: &Situation<'_>, present: &Files) -> bool {
+fn is_proven(now: &GroupView<'_>, present: &Files) -> bool {
     let text = readable_text(now, present);
     let tried = present.candidate.as_ref();
     let Some(tried) = tried.filter(|tried| tried.text == text) else {
@@ -265,8 +265,8 @@ fn is_proven(now: &Situation<'_>, present: &Files) -> bool {
 
 /// The wanted text, but until a master answers with a log if there is one to read, and without one if there is none: else a
 /// server would start empty whose data may be the newest. It is told to begin or end its log when it runs.
-fn readable_text(now: &Situation<'_>, present: &Files) -> String {
-    let text = &now.wanted.config.file.text;
+fn readable_text(now: &GroupView<'_>, present: &Files) -> String {
+    let text = &now.desired.config.file.text;
     let has_master = now.is_fresh() || now.master_answers();
     let line = match (writes_log(&present.proven), writes_log(text)) {
         (true, false) if !has_master => "appendonly yes\n",
@@ -278,11 +278,11 @@ fn readable_text(now: &Situation<'_>, present: &Files) -> String {
 
 /// Who tries the wanted text: whoever is replaced next, or tries something already, or one that does not come up with
 /// what it has; in a group that is down one that was not master.
-fn candidate(now: &Situation<'_>, next: Option<&DataPod>, present: &Files) -> Option<Candidate> {
+fn candidate(now: &GroupView<'_>, next: Option<&DataPod>, present: &Files) -> Option<Candidate> {
     let text = &readable_text(now, present);
-    let by_name = |name: &str| now.seen.data.iter().find(|pod| pod.facts.name == name);
+    let by_name = |name: &str| now.observed.data.iter().find(|pod| pod.facts.name == name);
     let trying = present.candidate.as_ref();
-    let last = now.seen.status.last_master.as_ref();
+    let last = now.observed.status.last_master.as_ref();
     let all_are_down = answering(now).next().is_none();
     let master = now.master.map(|master| &master.facts.uid);
     let is_spare = |pod: &&DataPod| {
@@ -292,7 +292,7 @@ fn candidate(now: &Situation<'_>, next: Option<&DataPod>, present: &Files) -> Op
         !returns && (all_are_down || (is_down && Some(&pod.facts.uid) != master))
     };
     let spare = now
-        .seen
+        .observed
         .data
         .iter()
         .rev()
@@ -315,7 +315,7 @@ fn candidate(now: &Situation<'_>, next: Option<&DataPod>, present: &Files) -> Op
 }
 
 /// Who may have started with a former text, once the files are as decided.
-fn outdated(now: &Situation<'_>, before: &Files, after: &Files) -> BTreeSet<String> {
+fn outdated(now: &GroupView<'_>, before: &Files, after: &Files) -> BTreeSet<String> {
     let is_changed = |pod: &DataPod| {
         let name = &pod.facts.name;
         let (before, after) = (before.text_of(name), after.text_of(name));
@@ -327,7 +327,7 @@ fn outdated(now: &Situation<'_>, before: &Files, after: &Files) -> BTreeSet<Stri
     if changed.is_empty() {
         return before.outdated.clone();
     }
-    now.seen
+    now.observed
         .data
         .iter()
         .map(|pod| &pod.facts.uid)
@@ -360,13 +360,17 @@ fn risky_lines(text: &str) -> impl Iterator<Item = &str> {
 
 /// What is to be said of a text that is being tried, or that pods wait for.
 #[must_use]
-pub fn progress(now: &Situation<'_>, settings: &Settings) -> Option<(Reason, String)> {
+pub fn progress(now: &GroupView<'_>, settings: &Settings) -> Option<(Reason, String)> {
     let files = present(now)?;
     let text = readable_text(now, &files);
     let tried = files.candidate.as_ref();
     if let Some(tried) = tried.filter(|tried| tried.text == text) {
         let changed = changed_lines(&files.proven, &text);
-        let pod = now.seen.data.iter().find(|pod| pod.facts.name == tried.pod);
+        let pod = now
+            .observed
+            .data
+            .iter()
+            .find(|pod| pod.facts.name == tried.pod);
         if ignores_its_file(now, &files) {
             let message = format!(
                 "{} restarted without loading {changed}; spec.pipeline.command must load {}",
@@ -397,7 +401,7 @@ pub fn progress(now: &Situation<'_>, settings: &Settings) -> Option<(Reason, Str
     }
     let waiting = restarts(now, settings);
     let pods: Vec<&str> = now
-        .seen
+        .observed
         .data
         .iter()
         .filter(|pod| waiting.contains(&pod.facts.uid))

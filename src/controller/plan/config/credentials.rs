@@ -11,7 +11,7 @@ use crate::{
     api::{ConditionStatus, ConditionType, Reason, Verdict},
     controller::{
         observe::Answer,
-        plan::{input::view::Situation, step::Step},
+        plan::{input::view::GroupView, step::Step},
     },
 };
 
@@ -23,14 +23,14 @@ pub mod secret;
 
 /// What to tell servers about those who may log in; `users` is what was decided about applications.
 #[must_use]
-pub fn steps(now: &Situation<'_>, users: Users) -> Vec<Step> {
+pub fn steps(now: &GroupView<'_>, users: Users) -> Vec<Step> {
     let clients = client::steps(now).into_iter().chain(users.steps);
     clients.chain(rotation::steps(now)).collect()
 }
 
 /// The verdict on the passwords.
 #[must_use]
-pub fn verdict(now: &Situation<'_>, users: &Users, rotation: &Rotation) -> Verdict {
+pub fn verdict(now: &GroupView<'_>, users: &Users, rotation: &Rotation) -> Verdict {
     let (truth, reason, message) = judge(now, users, rotation);
     Verdict {
         kind: ConditionType::CredentialsApplied,
@@ -41,15 +41,15 @@ pub fn verdict(now: &Situation<'_>, users: &Users, rotation: &Rotation) -> Verdi
 }
 
 fn judge(
-    now: &Situation<'_>,
+    now: &GroupView<'_>,
     users: &Users,
     rotation: &Rotation,
 ) -> (ConditionStatus, Reason, String) {
-    let knowledge = &now.wanted.credentials.passwords;
-    let secret = format!("Secret/{}", now.wanted.names.users_secret());
+    let knowledge = &now.desired.credentials.passwords;
+    let secret = format!("Secret/{}", now.desired.names.users_secret());
     let no = |reason, message| (ConditionStatus::False, reason, message);
     if !knowledge.is_known && anyone_runs(now) {
-        let name = now.wanted.names.pipeline();
+        let name = now.desired.names.pipeline();
         return no(
             Reason::SecretLost,
             format!(
@@ -108,17 +108,17 @@ fn judge(
     if let Some((reason, message)) = rotation.shortcoming() {
         return no(reason, message);
     }
-    if let Some(notice) = now.wanted.credentials.history.notice() {
+    if let Some(notice) = now.desired.credentials.history.notice() {
         return (ConditionStatus::True, Reason::PasswordOverwritten, notice);
     }
     after(now)
 }
 
 /// What is said when all is well: for as long as the spec stays as it is, that something was put back.
-fn after(now: &Situation<'_>) -> (ConditionStatus, Reason, String) {
-    let before = now.seen.status.conditions.iter().find(|known| {
+fn after(now: &GroupView<'_>) -> (ConditionStatus, Reason, String) {
+    let before = now.observed.status.conditions.iter().find(|known| {
         known.type_ == ConditionType::CredentialsApplied.as_str()
-            && known.observed_generation == now.seen.spec_generation
+            && known.observed_generation == now.observed.spec_generation
     });
     let was_changed = [Reason::SecretChanged, Reason::PutBack].map(Reason::as_str);
     match before.filter(|known| was_changed.contains(&known.reason.as_str())) {
@@ -150,15 +150,15 @@ fn listed(keys: &[&str]) -> String {
 
 /// Who refuses the operator's password, and with what words. Pods that go are left out: those of a
 /// Pipeline that was made anew may have been an earlier one's.
-fn refusing<'a>(now: &Situation<'a>) -> Vec<(&'a str, &'a str)> {
+fn refusing<'a>(now: &GroupView<'a>) -> Vec<(&'a str, &'a str)> {
     let data = now
-        .seen
+        .observed
         .data
         .iter()
         .filter(|pod| pod.facts.is_living())
         .map(|pod| (pod.facts.name.as_str(), missing(&pod.answer)));
     let dukes = now
-        .seen
+        .observed
         .dukes
         .iter()
         .filter(|pod| pod.facts.is_living())
@@ -170,13 +170,13 @@ fn refusing<'a>(now: &Situation<'a>) -> Vec<(&'a str, &'a str)> {
 }
 
 /// A data pod that refuses the Dukes' password, and its words.
-fn refuses_the_dukes(now: &Situation<'_>) -> Option<(String, String)> {
+fn refuses_the_dukes(now: &GroupView<'_>) -> Option<(String, String)> {
     now.answering().find_map(|(_, report)| {
         let mut refusals = report.nodes.iter();
-        let node = refusals.find(|node| !node.up && is_login_refusal(&node.refusal))?;
-        let pod = now.seen.data_at(node.address.ip());
-        let name = pod.map_or_else(|| node.address.to_string(), |pod| pod.facts.name.clone());
-        Some((name, node.refusal.clone()))
+        let server = refusals.find(|server| !server.up && is_login_refusal(&server.refusal))?;
+        let pod = now.observed.data_at(server.address.ip());
+        let name = pod.map_or_else(|| server.address.to_string(), |pod| pod.facts.name.clone());
+        Some((name, server.refusal.clone()))
     })
 }
 

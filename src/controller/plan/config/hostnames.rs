@@ -23,7 +23,7 @@ use crate::{
         label,
     },
     controller::plan::{
-        input::{mode::Change, view::Situation},
+        input::{mode::Change, view::GroupView},
         step::{Action, DukeCommand, Step},
     },
     render::{
@@ -50,9 +50,9 @@ pub(crate) struct Hostnames {
 }
 
 impl Hostnames {
-    pub(crate) fn plan(now: &Situation<'_>) -> Self {
-        let record = now.seen.status.discovery.clone();
-        match &now.wanted.discovery.hostnames {
+    pub(crate) fn plan(now: &GroupView<'_>) -> Self {
+        let record = now.observed.status.discovery.clone();
+        match &now.desired.discovery.hostnames {
             Some(request) => Self::enable(now, request, record),
             None => Self::disable(now, record),
         }
@@ -69,8 +69,12 @@ impl Hostnames {
         Some(Verdict::new(kind, false, *reason, message))
     }
 
-    fn enable(now: &Situation<'_>, request: &Request, mut record: Option<DiscoveryStatus>) -> Self {
-        let ends = now.seen.data.iter().map(|it| it.ordinal.saturating_add(1));
+    fn enable(now: &GroupView<'_>, request: &Request, mut record: Option<DiscoveryStatus>) -> Self {
+        let ends = now
+            .observed
+            .data
+            .iter()
+            .map(|it| it.ordinal.saturating_add(1));
         let pods = ends.fold(now.holders_end(), u16::max);
         let mut desired = desired(now, request, pods);
         let is_external = is_exposed_shard(now);
@@ -120,9 +124,9 @@ impl Hostnames {
         }
     }
 
-    fn disable(now: &Situation<'_>, mut record: Option<DiscoveryStatus>) -> Self {
+    fn disable(now: &GroupView<'_>, mut record: Option<DiscoveryStatus>) -> Self {
         let mut obstacle = None;
-        if let Some(record) = record.as_mut().filter(|_| now.wanted.shard.is_some()) {
+        if let Some(record) = record.as_mut().filter(|_| now.desired.shard.is_some()) {
             obstacle = obstacle::to_preferring_ips(now);
             if obstacle.is_none() {
                 record.announce = Announce::Ip;
@@ -156,12 +160,12 @@ impl Hostnames {
     }
 
     /// These steps precede the membership lists, which make a new Duke ready and a new server known.
-    pub(crate) fn steps(&self, now: &Situation<'_>) -> Vec<Step> {
+    pub(crate) fn steps(&self, now: &GroupView<'_>) -> Vec<Step> {
         let announced = self.announced.as_ref();
-        if announced.is_none() && now.wanted.discovery.hostnames.is_some() {
+        if announced.is_none() && now.desired.discovery.hostnames.is_some() {
             // The status may have been lost while the names are in use.
             Vec::new()
-        } else if now.wanted.shard.is_some() {
+        } else if now.desired.shard.is_some() {
             server_steps(now, announced)
         } else {
             duke_steps(now, announced)
@@ -170,28 +174,28 @@ impl Hostnames {
 }
 
 /// Keeps the recorded names on the current pods while the spec is not applied. A shard's servers have them in their files.
-pub(crate) fn steps_while_halted(now: &Situation<'_>) -> Vec<Step> {
-    match &now.seen.status.discovery {
-        Some(record) if now.wanted.shard.is_none() => duke_steps(now, Some(record)),
+pub(crate) fn steps_while_halted(now: &GroupView<'_>) -> Vec<Step> {
+    match &now.observed.status.discovery {
+        Some(record) if now.desired.shard.is_none() => duke_steps(now, Some(record)),
         Some(_) | None => Vec::new(),
     }
 }
 
 /// Whether the hostnames are those of the pods' load balancers.
-fn is_exposed_shard(now: &Situation<'_>) -> bool {
-    now.wanted.shard.is_some() && !now.wanted.discovery.external.is_empty()
+fn is_exposed_shard(now: &GroupView<'_>) -> bool {
+    now.desired.shard.is_some() && !now.desired.discovery.external.is_empty()
 }
 
 /// The hostnames of a group with this many data pods.
-fn desired(now: &Situation<'_>, request: &Request, pods: u16) -> DiscoveryStatus {
-    let names = &now.wanted.names;
+fn desired(now: &GroupView<'_>, request: &Request, pods: u16) -> DiscoveryStatus {
+    let names = &now.desired.names;
     let host = |ordinal| {
         (
             names.pod(ordinal),
             request.host(&names.pod_service(ordinal)),
         )
     };
-    let has_sentinel_clients = now.wanted.shard.is_none();
+    let has_sentinel_clients = now.desired.shard.is_none();
     DiscoveryStatus {
         hosts: (0..pods).map(host).collect(),
         duke_host: has_sentinel_clients.then(|| request.host(&names.duke())),
@@ -200,22 +204,22 @@ fn desired(now: &Situation<'_>, request: &Request, pods: u16) -> DiscoveryStatus
 }
 
 /// Clients may keep a withdrawn hostname indefinitely. Its Service therefore lasts as long as the pod's IP address.
-fn kept_services(now: &Situation<'_>, are_announced: bool) -> PodServices {
+fn kept_services(now: &GroupView<'_>, are_announced: bool) -> PodServices {
     let keep = |service: &Service| {
-        let ordinal = pod::ordinal(&now.wanted.names, service)?;
+        let ordinal = pod::ordinal(&now.desired.names, service)?;
         if are_announced {
             return Some((ordinal, None));
         }
-        let pod = now.seen.data.iter().find(|it| it.ordinal == ordinal)?;
+        let pod = now.observed.data.iter().find(|it| it.ordinal == ordinal)?;
         let (uid, kept_for) = (&pod.facts.uid, service.annotations().get(label::KEPT_FOR));
         let is_same_pod = kept_for.is_none_or(|it| it == uid);
         is_same_pod.then(|| (ordinal, Some(uid.clone())))
     };
-    let live = now.seen.live.values();
+    let live = now.observed.live.values();
     live.filter_map(|it| keep(it.downcast()?)).collect()
 }
 
-fn server_steps(now: &Situation<'_>, announced: Option<&DiscoveryStatus>) -> Vec<Step> {
+fn server_steps(now: &GroupView<'_>, announced: Option<&DiscoveryStatus>) -> Vec<Step> {
     let mut steps = Vec::new();
     for (pod, report) in now.servers().filter(|_| now.may(Change::Settings)) {
         for (directive, value) in announcement::directives(announced, &pod.facts.name) {
@@ -227,7 +231,7 @@ fn server_steps(now: &Situation<'_>, announced: Option<&DiscoveryStatus>) -> Vec
     steps
 }
 
-fn duke_steps(now: &Situation<'_>, announced: Option<&DiscoveryStatus>) -> Vec<Step> {
+fn duke_steps(now: &GroupView<'_>, announced: Option<&DiscoveryStatus>) -> Vec<Step> {
     let names = announced.map(|it| for_dukes(now, it));
     let value = names.unwrap_or_default().to_string();
     let outdated = now.answering().filter(|(_, report)| {
@@ -249,13 +253,13 @@ fn duke_steps(now: &Situation<'_>, announced: Option<&DiscoveryStatus>) -> Vec<S
 }
 
 /// A deleted pod keeps its name while the Dukes may still report it, unless a live pod has its address.
-fn for_dukes(now: &Situation<'_>, announced: &DiscoveryStatus) -> DukeHostnames {
-    let status = &now.seen.status;
+fn for_dukes(now: &GroupView<'_>, announced: &DiscoveryStatus) -> DukeHostnames {
+    let status = &now.observed.status;
     let master = status.last_master.iter().map(|it| (&it.pod, &it.address));
     let nodes = status.data_nodes.iter().map(|it| (&it.pod, &it.address));
     let recorded = master.chain(nodes);
     let recorded = recorded.map(|(pod, address)| (pod, address.parse().ok()));
-    let live = now.seen.data.iter().filter(|it| !it.facts.is_over());
+    let live = now.observed.data.iter().filter(|it| !it.facts.is_over());
     let all = recorded.chain(live.map(|it| (&it.facts.name, it.address())));
     let named =
         all.filter_map(|(pod, address)| Some((address?, announced.hosts.get(pod)?.clone())));

@@ -20,7 +20,7 @@ use crate::{
     controller::{
         observe::{Answer, DataPod, DukePod, PodFacts},
         plan::{
-            input::view::Situation,
+            input::view::GroupView,
             step::{Action, ServerCommand, Step, answer::OrderAnswer},
         },
     },
@@ -83,9 +83,9 @@ impl Rotation {
 
 /// Reads the order of this moment, and looks how far the change is.
 #[must_use]
-pub fn read(now: &Situation<'_>) -> Rotation {
-    let passwords = &now.wanted.credentials.passwords.in_force;
-    let (change, order) = (passwords.rotation(), now.seen.rotation.as_deref());
+pub fn read(now: &GroupView<'_>) -> Rotation {
+    let passwords = &now.desired.credentials.passwords.in_force;
+    let (change, order) = (passwords.rotation(), now.observed.rotation.as_deref());
     if !is_on(now) {
         return Rotation::None;
     }
@@ -116,9 +116,9 @@ pub fn read(now: &Situation<'_>) -> Rotation {
 
 /// The answer to an order of which nothing was done yet, while none is followed.
 #[must_use]
-pub fn refusal(now: &Situation<'_>, why: &str) -> Option<OrderAnswer> {
-    let order = now.seen.rotation.as_deref()?;
-    let change = now.wanted.credentials.passwords.in_force.rotation();
+pub fn refusal(now: &GroupView<'_>, why: &str) -> Option<OrderAnswer> {
+    let order = now.observed.rotation.as_deref()?;
+    let change = now.desired.credentials.passwords.in_force.rotation();
     let is_followed = change.stage != Stage::Resting && change.order == order;
     let note = format!("no password was changed: {why}");
     (!is_followed).then(|| answer(order, false, note))
@@ -134,30 +134,34 @@ fn answer(order: &str, granted: bool, note: String) -> OrderAnswer {
 }
 
 /// Whether there is an order, or a change that is not over.
-fn is_on(now: &Situation<'_>) -> bool {
-    let passwords = &now.wanted.credentials.passwords.in_force;
-    let is_under_way = now.seen.rotation.is_some() || !passwords.are_at_rest();
+fn is_on(now: &GroupView<'_>) -> bool {
+    let passwords = &now.desired.credentials.passwords.in_force;
+    let is_under_way = now.observed.rotation.is_some() || !passwords.are_at_rest();
     is_under_way && may_write(now)
 }
 
 /// What to tell servers so that everybody goes by the Secret.
 #[must_use]
-pub fn steps(now: &Situation<'_>) -> Vec<Step> {
+pub fn steps(now: &GroupView<'_>) -> Vec<Step> {
     if !is_on(now) {
         return Vec::new();
     }
-    let passwords = &now.wanted.credentials.passwords.in_force;
-    let servers = now.seen.data.iter().filter(|pod| pod.facts.is_running());
+    let passwords = &now.desired.credentials.passwords.in_force;
+    let servers = now
+        .observed
+        .data
+        .iter()
+        .filter(|pod| pod.facts.is_running());
     let told = servers.filter_map(|pod| {
         let differs = pod
             .answer
             .given()
             .is_some_and(|it| knows_others(it, passwords));
-        let node = pod.address().filter(|_| differs)?;
+        let server = pod.address().filter(|_| differs)?;
         let passwords = Box::new(passwords.clone());
         let why = format!("{} has outdated internal passwords", pod.facts.name);
         Some(Step::new(
-            Action::Server(node, ServerCommand::TellPasswords { passwords }),
+            Action::Server(server, ServerCommand::TellPasswords { passwords }),
             why,
         ))
     });
@@ -165,11 +169,11 @@ pub fn steps(now: &Situation<'_>) -> Vec<Step> {
 }
 
 /// The names of the pods that say that their files have other passwords than the Secret, while these are being changed.
-pub fn with_former_files<'a>(now: &Situation<'a>) -> impl Iterator<Item = &'a str> {
-    let (passwords, is_on) = (&now.wanted.credentials.passwords.in_force, is_on(now));
-    let data = now.seen.data.iter();
+pub fn with_former_files<'a>(now: &GroupView<'a>) -> impl Iterator<Item = &'a str> {
+    let (passwords, is_on) = (&now.desired.credentials.passwords.in_force, is_on(now));
+    let data = now.observed.data.iter();
     let data = data.filter(move |pod| is_on && !has_files(pod, passwords));
-    let dukes = now.seen.dukes.iter();
+    let dukes = now.observed.dukes.iter();
     let dukes = dukes.filter(move |pod| is_on && !has_read(pod, passwords));
     let all = data
         .map(|pod| &pod.facts)
@@ -179,9 +183,9 @@ pub fn with_former_files<'a>(now: &Situation<'a>) -> impl Iterator<Item = &'a st
 
 /// Who does not go by the Secret yet, and what that waits for. Pods that are on no node have read nothing yet. Those that are
 /// deleted count until they are gone: their node may not have heard of that.
-fn behind(now: &Situation<'_>) -> Option<(Reason, String)> {
-    let passwords = &now.wanted.credentials.passwords.in_force;
-    if !now.wanted.credentials.passwords.changed.is_empty() {
+fn behind(now: &GroupView<'_>) -> Option<(Reason, String)> {
+    let passwords = &now.desired.credentials.passwords.in_force;
+    if !now.desired.credentials.passwords.changed.is_empty() {
         return Some((
             Reason::NotYet,
             "waiting for the Secret to be restored".to_owned(),
@@ -192,13 +196,13 @@ fn behind(now: &Situation<'_>) -> Option<(Reason, String)> {
     if let Some((reason @ Reason::NotYet, why)) = clients {
         return Some((reason, why));
     }
-    if now.wanted.credentials.bindings.is_generating && passwords.rotation().is_for_clients() {
+    if now.desired.credentials.bindings.is_generating && passwords.rotation().is_for_clients() {
         let why = "the operator is replacing the generated passwords of ACL users";
         return Some((Reason::NotYet, why.to_owned()));
     }
     let counts = |facts: &PodFacts| !facts.is_over() && facts.node.is_some();
-    let mut data = now.seen.data.iter().filter(|pod| counts(&pod.facts));
-    let mut dukes = now.seen.dukes.iter().filter(|pod| counts(&pod.facts));
+    let mut data = now.observed.data.iter().filter(|pod| counts(&pod.facts));
+    let mut dukes = now.observed.dukes.iter().filter(|pod| counts(&pod.facts));
     let of_data = data.find_map(|pod| Some((&pod.facts, lack_of_data(pod, passwords)?)));
     let (facts, lack) = of_data
         .or_else(|| dukes.find_map(|pod| Some((&pod.facts, lack_of_duke(pod, passwords)?))))?;
@@ -215,7 +219,7 @@ fn behind(now: &Situation<'_>) -> Option<(Reason, String)> {
         ),
         Lack::Order => (Reason::NotYet, format!("the operator is updating {name}")),
         Lack::Restart(what) => {
-            let pipeline = now.wanted.names.pipeline();
+            let pipeline = now.desired.names.pipeline();
             let message = format!(
                 "{what} {name} cannot change passwords at run time; start a rolling restart: kubectl \
                  pipeline restart {pipeline}"

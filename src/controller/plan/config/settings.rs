@@ -12,12 +12,12 @@ use super::config_file;
 use crate::{
     api::directive::{default_value, is_same},
     controller::{
-        memory::{Attempt, Outcomes, Setting},
         observe::DataPod,
         plan::{
-            input::view::Situation,
+            input::view::GroupView,
             step::{Action, DukeCommand, ServerCommand, Step},
         },
+        state::{Attempt, Outcomes, Setting},
     },
     redis_client::{duke::DukeReport, node::NodeReport},
 };
@@ -27,17 +27,17 @@ pub mod outcome;
 
 /// Compares what servers say with what is wanted.
 #[must_use]
-pub fn settle(now: &Situation<'_>, outcomes: &Outcomes) -> Settings {
+pub fn settle(now: &GroupView<'_>, outcomes: &Outcomes) -> Settings {
     let mut settings = Settings::default();
     // Whoever goes counts, too: its successor starts with the file that is there then.
-    for pod in &now.seen.data {
+    for pod in &now.observed.data {
         let (Some(report), Some(_)) = (pod.answer.given(), pod.address()) else {
             continue;
         };
         settings
             .unfinished
             .extend(config_file::unfinished_log(now, pod));
-        for (directive, value) in &now.wanted.config.live {
+        for (directive, value) in &now.desired.config.live {
             let tried = last_attempt(outcomes, report, directive).filter(|it| it.value == *value);
             if let Some(refusal) = tried.and_then(|tried| tried.refusal.as_ref()) {
                 settings.differs = true;
@@ -61,12 +61,12 @@ pub fn settle(now: &Situation<'_>, outcomes: &Outcomes) -> Settings {
         }
     }
     settings.differs |= !settings.unfinished.is_empty();
-    let mut wanted = now.wanted.config.duke_settings.clone();
+    let mut desired = now.desired.config.duke_settings.clone();
     let when_cut_off = now.durability().when_cut_off().as_str();
-    wanted.insert(Durability::OPTION.to_owned(), when_cut_off.to_owned());
+    desired.insert(Durability::OPTION.to_owned(), when_cut_off.to_owned());
     let witnesses = now.witnesses();
-    wanted.extend(witnesses.map(|count| (WITNESSES.to_owned(), count.to_string())));
-    settings.steps.extend(tell_dukes(now, &wanted));
+    desired.extend(witnesses.map(|count| (WITNESSES.to_owned(), count.to_string())));
+    settings.steps.extend(tell_dukes(now, &desired));
     settings
 }
 
@@ -98,14 +98,14 @@ pub(crate) fn set(pod: &DataPod, directive: &str, value: String) -> Option<Step>
     Some(Step::new(action, why))
 }
 
-fn tell_dukes(now: &Situation<'_>, wanted: &BTreeMap<String, String>) -> Vec<Step> {
+fn tell_dukes(now: &GroupView<'_>, desired: &BTreeMap<String, String>) -> Vec<Step> {
     let mut steps = Vec::new();
     let staying = now
         .remembering()
         .filter(|(pod, report)| now.is_in_office(pod, report));
     for (pod, report) in staying {
         let Some(duke) = pod.address() else { continue };
-        for (option, value) in differing(wanted, report) {
+        for (option, value) in differing(desired, report) {
             let why = format!("{} has an outdated value for {option}", pod.facts.name);
             let action = Action::Duke(duke, DukeCommand::SetDuke { option, value });
             steps.push(Step::new(action, why));
@@ -115,8 +115,8 @@ fn tell_dukes(now: &Situation<'_>, wanted: &BTreeMap<String, String>) -> Vec<Ste
 }
 
 /// The Sentinel settings that a Duke knows with another value.
-fn differing(wanted: &BTreeMap<String, String>, report: &DukeReport) -> Vec<(String, String)> {
-    wanted
+fn differing(desired: &BTreeMap<String, String>, report: &DukeReport) -> Vec<(String, String)> {
+    desired
         .iter()
         .filter(|(option, value)| {
             let known = report

@@ -15,7 +15,6 @@ use super::{config_file, settings, synchronous};
 use crate::{
     api::{ConditionType, MemoryStatus, Reason, directive::is_same, gate::Limits},
     controller::{
-        memory::{ConfigState, Memory, Observations},
         observe::{DataPod, incident::Incident},
         plan::{
             input::{
@@ -23,10 +22,11 @@ use crate::{
                 sizing::{
                     BACKLOG, BUFFERS, MAX_MEMORY, MIB, Request, SYNC_DELAY, is_replica_class,
                 },
-                view::{Situation, positive},
+                view::{GroupView, positive},
             },
             step::Step,
         },
+        state::{ConfigState, Observations, ReconcileState},
     },
     redis_client::node::{NodeReport, Role, Usage},
 };
@@ -59,17 +59,17 @@ pub(crate) struct Sizing {
 impl Sizing {
     /// Decides, and notes the master's write rate and full syncs in `state`.
     pub(crate) fn of(
-        now: &Situation<'_>,
+        now: &GroupView<'_>,
         state: &mut ConfigState,
         observations: &Observations,
     ) -> Self {
-        let Some(request) = &now.wanted.config.sizing else {
+        let Some(request) = &now.desired.config.sizing else {
             return Self::default();
         };
         if let Some(master) = master(now) {
             let lagging = now.others().filter(|pod| !now.says_in_sync(pod));
             let lagging = lagging.map(|pod| pod.facts.uid.clone()).collect();
-            let (generation, at) = (now.seen.spec_generation, now.seen.at);
+            let (generation, at) = (now.observed.spec_generation, now.observed.at);
             state.replication.update(master, lagging, generation, at);
         }
         let is_managed = is_managed(now, request);
@@ -91,7 +91,7 @@ impl Sizing {
             limit
         };
         let gate = synchronous::limits(now).filter(|_| now.is_synchronous());
-        let backup = now.wanted.backup.as_ref();
+        let backup = now.desired.backup.as_ref();
         let budget = Budget {
             limit: limit
                 .map(|limit| request.usable(limit) - gate.map_or(0, Limits::bytes).min(limit / 8)),
@@ -100,7 +100,7 @@ impl Sizing {
             write_rate: state.replication.write_rate(),
             is_archived: backup.is_some_and(|it| it.interval_seconds.is_some()),
         };
-        let before = now.seen.status.memory.unwrap_or_default();
+        let before = now.observed.status.memory.unwrap_or_default();
         let floor = if budget.is_archived {
             ARCHIVE_BACKLOG
         } else {
@@ -129,32 +129,32 @@ impl Sizing {
     }
 
     /// The requirements with the derived `maxmemory`, and without the defaults that [`Self::steps`] replaces.
-    pub(crate) fn applied_to(&self, mut wanted: Requirements) -> Requirements {
-        self.clients.apply(&mut wanted);
+    pub(crate) fn applied_to(&self, mut desired: Requirements) -> Requirements {
+        self.clients.apply(&mut desired);
         if self.is_managed {
-            for (name, value) in wanted.config.sizing.iter().flat_map(|it| &it.fast_sync) {
-                wanted.config.file.text.extend([*name, " ", *value, "\n"]);
+            for (name, value) in desired.config.sizing.iter().flat_map(|it| &it.fast_sync) {
+                desired.config.file.text.extend([*name, " ", *value, "\n"]);
             }
-            wanted.config.file.text.push_str(MANAGED);
+            desired.config.file.text.push_str(MANAGED);
         }
         if let Some(size) = self.max_memory {
-            add(&mut wanted, MAX_MEMORY, &size.to_string());
+            add(&mut desired, MAX_MEMORY, &size.to_string());
         }
         if let Some(others) = self
             .replica_buffer
-            .and_then(|_| without_class(&wanted, is_replica_class))
+            .and_then(|_| without_class(&desired, is_replica_class))
         {
-            wanted.config.live.insert(BUFFERS.to_owned(), others);
+            desired.config.live.insert(BUFFERS.to_owned(), others);
         }
-        wanted
+        desired
     }
 
     /// Sets the buffers on running servers, and the back-off of full syncs on the master.
-    pub(crate) fn steps(&self, now: &Situation<'_>, memory: &Memory) -> Vec<Step> {
-        let request = now.wanted.config.sizing.as_ref();
+    pub(crate) fn steps(&self, now: &GroupView<'_>, state: &ReconcileState) -> Vec<Step> {
+        let request = now.desired.config.sizing.as_ref();
         let may_delay = request.is_some_and(|it| it.leaves(SYNC_DELAY))
-            && !now.wanted.config.live.contains_key(SYNC_DELAY);
-        let backoff = memory.config.replication.backoff();
+            && !now.desired.config.live.contains_key(SYNC_DELAY);
+        let backoff = state.config.replication.backoff();
         let of_pod = |pod: &DataPod| {
             let is_master = now.master.is_some_and(|it| it.ordinal == pod.ordinal);
             let delay = backoff.filter(|_| is_master).unwrap_or_default();
@@ -164,9 +164,14 @@ impl Sizing {
                 (BUFFERS, buffer.map(|size| format!("replica {size} 0 0"))),
                 (SYNC_DELAY, may_delay.then(|| delay.as_secs().to_string())),
             ]
-            .map(|(directive, value)| set(pod, directive, value?, memory))
+            .map(|(directive, value)| set(pod, directive, value?, state))
         };
-        now.seen.data.iter().flat_map(of_pod).flatten().collect()
+        now.observed
+            .data
+            .iter()
+            .flat_map(of_pod)
+            .flatten()
+            .collect()
     }
 
     /// The sizes for the status.
@@ -198,16 +203,19 @@ impl Sizing {
 }
 
 /// Adds a directive as if the spec had it.
-fn add(wanted: &mut Requirements, name: &str, value: &str) {
-    wanted.config.file.text.extend([name, " ", value, "\n"]);
-    let names = wanted.config.file.live.split_whitespace().chain([name]);
-    wanted.config.file.live = Vec::from_iter(names.collect::<BTreeSet<_>>()).join(" ");
-    wanted.config.live.insert(name.to_owned(), value.to_owned());
+fn add(desired: &mut Requirements, name: &str, value: &str) {
+    desired.config.file.text.extend([name, " ", value, "\n"]);
+    let names = desired.config.file.live.split_whitespace().chain([name]);
+    desired.config.file.live = Vec::from_iter(names.collect::<BTreeSet<_>>()).join(" ");
+    desired
+        .config
+        .live
+        .insert(name.to_owned(), value.to_owned());
 }
 
 /// The output buffer limits for running servers, without one class.
-fn without_class(wanted: &Requirements, is_class: fn(&str) -> bool) -> Option<String> {
-    let words: Vec<&str> = wanted
+fn without_class(desired: &Requirements, is_class: fn(&str) -> bool) -> Option<String> {
+    let words: Vec<&str> = desired
         .config
         .live
         .get(BUFFERS)?
@@ -218,10 +226,10 @@ fn without_class(wanted: &Requirements, is_class: fn(&str) -> bool) -> Option<St
 }
 
 /// Whether the group is new, or its configuration file has a marker line.
-fn is_new_or_marked(now: &Situation<'_>, marker: &str) -> bool {
+fn is_new_or_marked(now: &GroupView<'_>, marker: &str) -> bool {
     match config_file::present_or_orphaned(now) {
         Some(files) => files.proven.contains(marker),
-        None => now.seen.data.is_empty() && now.seen.status.last_master.is_none(),
+        None => now.observed.data.is_empty() && now.observed.status.last_master.is_none(),
     }
 }
 
@@ -231,9 +239,9 @@ pub(crate) fn mebibytes(size: u64) -> String {
 }
 
 /// The step that gives a server a value, unless it has the value or has refused it.
-fn set(pod: &DataPod, directive: &str, value: String, memory: &Memory) -> Option<Step> {
+fn set(pod: &DataPod, directive: &str, value: String, state: &ReconcileState) -> Option<Step> {
     let report = pod.answer.given()?;
-    let tried = settings::last_attempt(&memory.outcomes, report, directive);
+    let tried = settings::last_attempt(&state.outcomes, report, directive);
     let is_refused = tried.is_some_and(|tried| tried.refusal.is_some());
     if is_refused || is_same(directive, &value, report.config.get(directive)?) {
         return None;
@@ -241,31 +249,35 @@ fn set(pod: &DataPod, directive: &str, value: String, memory: &Memory) -> Option
     settings::set(pod, directive, value)
 }
 
-fn master<'a>(now: &Situation<'a>) -> Option<&'a NodeReport> {
+fn master<'a>(now: &GroupView<'a>) -> Option<&'a NodeReport> {
     let report = now.master?.answer.given();
     report.filter(|report| report.role == Role::Master)
 }
 
 /// The server whose data a new pod would get: the master, or else the one with most keys.
-fn fullest<'a>(now: &Situation<'a>) -> Option<(&'a DataPod, &'a NodeReport)> {
+fn fullest<'a>(now: &GroupView<'a>) -> Option<(&'a DataPod, &'a NodeReport)> {
     now.master.zip(master(now)).or_else(|| {
-        let pods = now.seen.data.iter();
+        let pods = now.observed.data.iter();
         let answers = pods.filter_map(|pod| Some((pod, pod.answer.given()?)));
         let holders = answers.filter(|(_, report)| report.keys > 0 && !report.loading);
         holders.max_by_key(|(_, report)| report.keys)
     })
 }
 
-fn pod_limits<'a>(now: &Situation<'a>) -> impl Iterator<Item = u64> + use<'a> {
+fn pod_limits<'a>(now: &GroupView<'a>) -> impl Iterator<Item = u64> + use<'a> {
     // A pod that never started holds no data, and is replaced if its limit is outdated.
-    let running = now.seen.data.iter().filter(|pod| pod.facts.is_running());
+    let running = now
+        .observed
+        .data
+        .iter()
+        .filter(|pod| pod.facts.is_running());
     running.filter_map(|pod| pod.facts.memory_limit)
 }
 
 /// Whether `maxmemory` and the backlog can be derived without refusing writes that the group has accepted so far.
-fn is_managed(now: &Situation<'_>, request: &Request) -> bool {
+fn is_managed(now: &GroupView<'_>, request: &Request) -> bool {
     let is_marked = is_new_or_marked(now, MANAGED);
-    let before = now.seen.status.memory.unwrap_or_default();
+    let before = now.observed.status.memory.unwrap_or_default();
     let was_managed = before.backlog_bytes.or(before.max_memory_bytes).is_some();
     let is_unlimited = master(now).is_some_and(|master| master.usage.max_memory == 0)
         && pod_limits(now).next().is_none();
@@ -276,9 +288,9 @@ fn is_managed(now: &Situation<'_>, request: &Request) -> bool {
 ///
 /// The one exception is a cache whose spec asks for less memory: it shrinks by eviction. Creating a Pipeline over retained
 /// volumes is not such a request.
-fn safe_max_memory(now: &Situation<'_>, request: &Request, derived: u64) -> Option<u64> {
+fn safe_max_memory(now: &GroupView<'_>, request: &Request, derived: u64) -> Option<u64> {
     let Some((pod, NodeReport { usage, .. })) = fullest(now) else {
-        let may_hold_data = now.seen.status.last_master.is_some() || is_recreated(now);
+        let may_hold_data = now.observed.status.last_master.is_some() || is_recreated(now);
         return if may_hold_data {
             configured_max_memory(now)
         } else {
@@ -295,7 +307,7 @@ fn safe_max_memory(now: &Situation<'_>, request: &Request, derived: u64) -> Opti
     let Some(limit) = requested.filter(|_| usage.evicts_any_key()) else {
         return present;
     };
-    let is_edited = request.percent.is_some() && now.seen.spec_generation > Some(1);
+    let is_edited = request.percent.is_some() && now.observed.spec_generation > Some(1);
     if !is_recreated(now) || is_edited || is_lowered(pod, limit) {
         return Some(derived);
     }
@@ -305,8 +317,8 @@ fn safe_max_memory(now: &Situation<'_>, request: &Request, derived: u64) -> Opti
 }
 
 /// Whether the group was created over existing volumes, whose data was written under another spec.
-fn is_recreated(now: &Situation<'_>) -> bool {
-    now.seen.claims.values().any(|claim| claim.inherited)
+fn is_recreated(now: &GroupView<'_>) -> bool {
+    now.observed.claims.values().any(|claim| claim.inherited)
 }
 
 fn is_lowered(pod: &DataPod, limit: u64) -> bool {
@@ -314,7 +326,7 @@ fn is_lowered(pod: &DataPod, limit: u64) -> bool {
 }
 
 /// The `maxmemory` that the operator wrote into the configuration file.
-fn configured_max_memory(now: &Situation<'_>) -> Option<u64> {
+fn configured_max_memory(now: &GroupView<'_>) -> Option<u64> {
     let text = config_file::present_or_orphaned(now)?.proven;
     let line = text.split_once(MANAGED)?.1.lines().next()?;
     line.strip_prefix(MAX_MEMORY)?.trim().parse().ok()
@@ -331,15 +343,16 @@ fn fits(usage: &Usage, max_memory: u64) -> bool {
 }
 
 /// The blocker that the status has for this spec. It stands while no server can be asked.
-fn recorded_blocker(now: &Situation<'_>) -> Option<(Reason, String)> {
+fn recorded_blocker(now: &GroupView<'_>) -> Option<(Reason, String)> {
     // A restore has this reason for the present pods, which new ones have to replace.
     let conditions = now
-        .seen
+        .observed
         .status
         .conditions
         .iter()
         .filter(|it| it.type_ != ConditionType::Restored.as_str());
-    let mut current = conditions.filter(|it| it.observed_generation == now.seen.spec_generation);
+    let mut current =
+        conditions.filter(|it| it.observed_generation == now.observed.spec_generation);
     current.find_map(|known| {
         let mut reasons = [Reason::IncompatibleImage, Reason::MemoryLimitTooLow].into_iter();
         let reason = reasons.find(|reason| reason.as_str() == known.reason)?;
@@ -347,14 +360,14 @@ fn recorded_blocker(now: &Situation<'_>) -> Option<(Reason, String)> {
     })
 }
 
-fn has_overrun(now: &Situation<'_>, state: &ConfigState, observations: &Observations) -> bool {
+fn has_overrun(now: &GroupView<'_>, state: &ConfigState, observations: &Observations) -> bool {
     let overrun = Incident::OutputBufferOverrun;
-    let age = |pod| observations.incidents.age(pod, overrun, now.seen.at);
+    let age = |pod| observations.incidents.age(pod, overrun, now.observed.at);
     state.replication.failures() > 0 || now.master.and_then(age).is_some_and(|it| it < OVERRUN)
 }
 
 /// Blocks a lower memory limit that the data does not fit into.
-fn too_small(now: &Situation<'_>, request: &Request, is_managed: bool) -> Option<(Reason, String)> {
+fn too_small(now: &GroupView<'_>, request: &Request, is_managed: bool) -> Option<(Reason, String)> {
     let ((pod, report), limit) = (fullest(now)?, request.limit?);
     let derived = request.max_memory(limit).filter(|_| is_managed);
     let room = derived.unwrap_or_else(|| request.usable(limit) / 10 * 9);
@@ -364,26 +377,26 @@ fn too_small(now: &Situation<'_>, request: &Request, is_managed: bool) -> Option
              data pods; {}, or delete keys",
             mebibytes(room),
             mebibytes(limit),
-            remedy::more_memory(now.wanted),
+            remedy::more_memory(now.desired),
         );
         (Reason::MemoryLimitTooLow, message)
     })
 }
 
 /// Blocks an image whose server cannot read the data.
-fn incompatible_image(now: &Situation<'_>, request: &Request) -> Option<(Reason, String)> {
+fn incompatible_image(now: &GroupView<'_>, request: &Request) -> Option<(Reason, String)> {
     let (pod, report) = fullest(now)?;
     let (present, image) = (pod.facts.image.as_ref()?, &request.image);
     // Admission may have moved the pod's image to a mirror.
     let is_changed = present.rsplit('/').next() != image.rsplit('/').next();
-    let (wanted, written) = (RdbFormat::of_image(image)?, report.rdb_format()?);
-    (is_changed && !wanted.reads(written)).then(|| {
-        let kind = if now.wanted.shard.is_some() {
+    let (desired, written) = (RdbFormat::of_image(image)?, report.rdb_format()?);
+    (is_changed && !desired.reads(written)).then(|| {
+        let kind = if now.desired.shard.is_some() {
             "ShardedPipeline"
         } else {
             "Pipeline"
         };
-        let route = if wanted.reads_translated(written) {
+        let route = if desired.reads_translated(written) {
             format!("and create a new {kind} with this image as a standby (spec.standby), which translates the data")
         } else {
             format!("or copy the keys into a new {kind}")

@@ -15,12 +15,12 @@ use k8s_openapi::api::{core::v1::Service, discovery::v1::EndpointSlice};
 use crate::{
     api::gate::{self, GATE_PORT, GATE_TLS_PORT, GateFile, Limits, Mode},
     controller::{
-        memory::ConfigState,
         observe::{Answer, DataPod},
         plan::{
-            input::{mode::Change, view::Situation},
+            input::{mode::Change, view::GroupView},
             step::{Action, DukeCommand, Step},
         },
+        state::ConfigState,
     },
     kubernetes::kind::Kind,
     redis_client::{Error, duke::DukeReport},
@@ -46,8 +46,8 @@ pub(crate) struct Synchronous {
 }
 
 impl Synchronous {
-    pub(crate) fn plan(now: &Situation<'_>, state: &mut ConfigState) -> Self {
-        let service = now.seen.data_object(Kind::Service, &now.wanted.names);
+    pub(crate) fn plan(now: &GroupView<'_>, state: &mut ConfigState) -> Self {
+        let service = now.observed.data_object(Kind::Service, &now.desired.names);
         let was_routed = service
             .and_then(|it| it.downcast::<Service>())
             .is_some_and(render::gate::is_routed);
@@ -57,7 +57,7 @@ impl Synchronous {
             .or_else(|| was_routed.then_some(Mode::Exclusive));
         let is_routed = was_routed || mode == Some(Mode::Exclusive);
         let have_moved = mode.is_some() && have_clients_moved(now, is_routed, state);
-        let has_no_clients = now.seen.data.is_empty() || now.is_fresh();
+        let has_no_clients = now.observed.data.is_empty() || now.is_fresh();
         let waits = |what: &str| Some(Wait::For(what.to_owned()));
         let (mode, is_routed, wait) = match (now.is_synchronous(), mode) {
             (false, None) => return Self::default(),
@@ -94,7 +94,7 @@ impl Synchronous {
     }
 
     /// Sets the count and the announced ports. Dukes without election state get them too, ahead of a bootstrap.
-    pub(crate) fn steps(&self, now: &Situation<'_>) -> Vec<Step> {
+    pub(crate) fn steps(&self, now: &GroupView<'_>) -> Vec<Step> {
         let count = self
             .state
             .file
@@ -128,11 +128,11 @@ impl Synchronous {
 }
 
 /// The gate's share of the memory limit.
-pub(super) fn limits(now: &Situation<'_>) -> Option<Limits> {
-    let limit = now.wanted.config.sizing.as_ref()?.limit?;
+pub(super) fn limits(now: &GroupView<'_>) -> Option<Limits> {
+    let limit = now.desired.config.sizing.as_ref()?.limit?;
     Some(Limits::within(
         limit,
-        now.wanted.config.live.get("maxclients"),
+        now.desired.config.live.get("maxclients"),
     ))
 }
 
@@ -145,7 +145,7 @@ fn client_ports(is_routed: bool) -> String {
 }
 
 /// Whether all Dukes announce the gate's ports if `is_routed`, and otherwise the servers' own.
-pub(crate) fn is_announced(now: &Situation<'_>, is_routed: bool) -> bool {
+pub(crate) fn is_announced(now: &GroupView<'_>, is_routed: bool) -> bool {
     let ports = client_ports(is_routed);
     let mut dukes = now
         .answering()
@@ -164,9 +164,9 @@ pub(in crate::controller::plan) fn has_gate_port(slice: &EndpointSlice) -> bool 
 }
 
 /// Whether new connections have taken the routes that `is_routed` stands for, for some time.
-fn have_clients_moved(now: &Situation<'_>, is_routed: bool, state: &mut ConfigState) -> bool {
+fn have_clients_moved(now: &GroupView<'_>, is_routed: bool, state: &mut ConfigState) -> bool {
     let mut slices = now
-        .seen
+        .observed
         .master_slices
         .iter()
         .filter(|it| it.endpoints.iter().flatten().next().is_some());
@@ -176,15 +176,15 @@ fn have_clients_moved(now: &Situation<'_>, is_routed: bool, state: &mut ConfigSt
         .take()
         .filter(|(to_gate, _)| *to_gate == is_routed);
     if slices_follow && is_announced(now, is_routed) {
-        state.routes_moved = known.or(Some((is_routed, now.seen.at)));
+        state.routes_moved = known.or(Some((is_routed, now.observed.at)));
     }
     state
         .routes_moved
-        .is_some_and(|(_, at)| now.seen.at.saturating_duration_since(at) >= PROXY_DELAY)
+        .is_some_and(|(_, at)| now.observed.at.saturating_duration_since(at) >= PROXY_DELAY)
 }
 
 /// Why clients cannot move to the gates yet.
-fn unready(now: &Situation<'_>) -> Option<Wait> {
+fn unready(now: &GroupView<'_>) -> Option<Wait> {
     let is_old = |(_, duke): &(_, &DukeReport)| {
         duke.settings
             .get(CONFIRMATIONS)
@@ -198,7 +198,7 @@ fn unready(now: &Situation<'_>) -> Option<Wait> {
             .is_some_and(|it| it.mode == Some(Mode::Holding))
     };
     let mut ready = now
-        .seen
+        .observed
         .data
         .iter()
         .filter(|pod| pod.facts.ready && pod.facts.is_living());
@@ -217,10 +217,10 @@ fn unready(now: &Situation<'_>) -> Option<Wait> {
 }
 
 /// Why a running pod has no gate.
-fn closed_gate(now: &Situation<'_>) -> Option<Wait> {
-    now.seen.data.iter().find_map(|pod| {
+fn closed_gate(now: &GroupView<'_>) -> Option<Wait> {
+    now.observed.data.iter().find_map(|pod| {
         let name = &pod.facts.name;
-        match now.seen.gates.get(&pod.facts.uid)? {
+        match now.observed.gates.get(&pod.facts.uid)? {
             Answer::Given(report) => {
                 let error = report.error.as_ref()?;
                 Some(Wait::Blocked(format!(

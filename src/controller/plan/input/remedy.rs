@@ -99,51 +99,51 @@ impl Growable {
     }
 }
 
-fn bounds(wanted: &Requirements) -> Option<&GrowTo> {
-    wanted.maintenance.spec.as_ref()?.grow_to.as_ref()
+fn bounds(desired: &Requirements) -> Option<&GrowTo> {
+    desired.maintenance.spec.as_ref()?.grow_to.as_ref()
 }
 
 /// How to give the servers a higher memory limit.
-pub(crate) fn more_memory(wanted: &Requirements) -> String {
-    let limit = wanted.config.sizing.as_ref().and_then(|it| it.limit);
-    Growable::Memory.raise(limit, bounds(wanted))
+pub(crate) fn more_memory(desired: &Requirements) -> String {
+    let limit = desired.config.sizing.as_ref().and_then(|it| it.limit);
+    Growable::Memory.raise(limit, bounds(desired))
 }
 
 /// How to expand volumes of this capacity.
-pub(crate) fn more_storage(wanted: &Requirements, capacity: Option<u64>) -> String {
-    Growable::Storage.raise(capacity, bounds(wanted))
+pub(crate) fn more_storage(desired: &Requirements, capacity: Option<u64>) -> String {
+    Growable::Storage.raise(capacity, bounds(desired))
 }
 
 /// Whether the spec has a `maxmemory` directive, which then does not follow the memory limit.
-pub(crate) fn sets_max_memory(wanted: &Requirements) -> bool {
-    let mut custom = wanted.config.sizing.iter().flat_map(|it| &it.custom);
+pub(crate) fn sets_max_memory(desired: &Requirements) -> bool {
+    let mut custom = desired.config.sizing.iter().flat_map(|it| &it.custom);
     custom.any(|it| *it == "maxmemory")
 }
 
 /// How to raise `maxmemory`.
-pub(crate) fn more_max_memory(wanted: &Requirements) -> String {
-    if sets_max_memory(wanted) {
+pub(crate) fn more_max_memory(desired: &Requirements) -> String {
+    if sets_max_memory(desired) {
         "raise the maxmemory directive, to at most half of the memory limit".to_owned()
     } else {
-        more_memory(wanted)
+        more_memory(desired)
     }
 }
 
 /// How to leave more of the memory limit to forks and buffers.
-pub(crate) fn more_headroom(wanted: &Requirements) -> String {
-    let sizing = wanted.config.sizing.as_ref();
+pub(crate) fn more_headroom(desired: &Requirements) -> String {
+    let sizing = desired.config.sizing.as_ref();
     let Some((sizing, limit)) = sizing.and_then(|it| Some((it, it.limit?))) else {
         return "set a memory request and limit of 2.5 times the data size in spec.pipeline.resources".to_owned();
     };
     // A `maxmemory` directive would stop growth.
-    let lower = if sets_max_memory(wanted) {
+    let lower = if sets_max_memory(desired) {
         ", or lower the maxmemory directive"
     } else if sizing.max_memory(limit).is_some() {
         ", or lower spec.pipeline.memory.maxMemoryPercent"
     } else {
         ""
     };
-    more_memory(wanted) + lower
+    more_memory(desired) + lower
 }
 
 /// Replaces `spec.` before each of the group's own fields.
@@ -188,21 +188,21 @@ pub(crate) fn in_values(message: &str, values: &str) -> String {
 }
 
 /// Directs advice to a shard's parent or to the Helm values, either of which would revert a change of the Pipeline.
-pub(crate) fn adapted(wanted: &Requirements, message: &str) -> String {
-    let Some(shard) = &wanted.shard else {
-        return in_values(message, &wanted.status.chart_values);
+pub(crate) fn adapted(desired: &Requirements, message: &str) -> String {
+    let Some(shard) = &desired.shard else {
+        return in_values(message, &desired.status.chart_values);
     };
-    let [own, parents] =
-        [wanted.names.pipeline(), &shard.parent].map(|it| format!("kubectl pipeline restart {it}"));
+    let [own, parents] = [desired.names.pipeline(), &shard.parent]
+        .map(|it| format!("kubectl pipeline restart {it}"));
     in_template(message).replace(&own, &parents)
 }
 
 /// Applies [`adapted`] to every message.
-pub(crate) fn adapt(wanted: &Requirements, status: &mut PipelineStatus) {
+pub(crate) fn adapt(desired: &Requirements, status: &mut PipelineStatus) {
     let conditions = status.conditions.iter_mut().map(|it| &mut it.message);
     let others = status.phase_reason.iter_mut();
     for message in conditions.chain(others).chain(&mut status.waiting_for) {
-        *message = adapted(wanted, message);
+        *message = adapted(desired, message);
     }
 }
 

@@ -9,7 +9,7 @@ use crate::{
             DataPod, MainContainer,
             peer::{Peer, PeerServer},
         },
-        plan::input::view::Situation,
+        plan::input::view::GroupView,
     },
     redis_client::{
         cluster::{ClusterNode, View},
@@ -34,12 +34,12 @@ impl<'a> Server<'a> {
 }
 
 /// The Dukes' master, if it answers as one.
-pub(crate) fn master<'a>(now: &Situation<'a>) -> Option<Server<'a>> {
+pub(crate) fn master<'a>(now: &GroupView<'a>) -> Option<Server<'a>> {
     Server::of(now.master.filter(|_| now.master_answers())?)
 }
 
 /// The master, and those of its replicas that it knows. A forgotten server must not be introduced again.
-pub(crate) fn members<'a>(now: &Situation<'a>) -> Vec<Server<'a>> {
+pub(crate) fn members<'a>(now: &GroupView<'a>) -> Vec<Server<'a>> {
     let Some(master) = master(now) else {
         return Vec::new();
     };
@@ -51,7 +51,7 @@ pub(crate) fn members<'a>(now: &Situation<'a>) -> Vec<Server<'a>> {
 }
 
 /// The identities of this shard's servers. One that does not answer keeps its identity while its container runs.
-pub(crate) fn identities(now: &Situation<'_>) -> Vec<ShardIdentity> {
+pub(crate) fn identities(now: &GroupView<'_>) -> Vec<ShardIdentity> {
     let identity = |pod: &DataPod| {
         let (name, address) = (&pod.facts.name, pod.address()?.to_string());
         let id = if let Some(server) = Server::of(pod) {
@@ -69,18 +69,18 @@ pub(crate) fn identities(now: &Situation<'_>) -> Vec<ShardIdentity> {
             address,
         })
     };
-    now.seen.data.iter().filter_map(identity).collect()
+    now.observed.data.iter().filter_map(identity).collect()
 }
 
 /// The identities in the stored status.
-pub(crate) fn recorded<'a>(now: &Situation<'a>) -> &'a [ShardIdentity] {
-    let status = now.seen.status.shard.as_ref();
+pub(crate) fn recorded<'a>(now: &GroupView<'a>) -> &'a [ShardIdentity] {
+    let status = now.observed.status.shard.as_ref();
     status.map_or(&[], |it| &it.identities)
 }
 
 /// The node IDs of the other shards' servers.
-pub(crate) fn foreign_ids<'a>(now: &Situation<'a>) -> BTreeSet<&'a str> {
-    let peers = now.seen.peers.shards.iter();
+pub(crate) fn foreign_ids<'a>(now: &GroupView<'a>) -> BTreeSet<&'a str> {
+    let peers = now.observed.peers.shards.iter();
     let published = peers.flat_map(|peer| &peer.identities);
     let surveyed = peer_views(now).filter_map(|(_, _, view)| view.myself());
     let published = published.map(|it| it.id.as_str());
@@ -89,9 +89,9 @@ pub(crate) fn foreign_ids<'a>(now: &Situation<'a>) -> BTreeSet<&'a str> {
 
 /// The servers of other shards that answered.
 pub(crate) fn peer_views<'a>(
-    now: &Situation<'a>,
+    now: &GroupView<'a>,
 ) -> impl Iterator<Item = (&'a Peer, &'a PeerServer, &'a View)> + use<'a> {
-    now.seen.peers.shards.iter().flat_map(|peer| {
+    now.observed.peers.shards.iter().flat_map(|peer| {
         let servers = peer.servers.iter();
         servers.filter_map(move |server| Some((peer, server, server.view.as_ref()?)))
     })
@@ -106,10 +106,10 @@ pub(crate) struct Gap<'a> {
 }
 
 /// All gaps to the masters that answered, the master's first.
-pub(crate) fn gaps<'a>(now: &Situation<'a>) -> Vec<Gap<'a>> {
+pub(crate) fn gaps<'a>(now: &GroupView<'a>) -> Vec<Gap<'a>> {
     let mut gaps = Vec::new();
     for own in members(now) {
-        gaps.extend(now.seen.peers.shards.iter().filter_map(|peer| {
+        gaps.extend(now.observed.peers.shards.iter().filter_map(|peer| {
             let (server, view) = peer.answering_master()?;
             let node = view.myself()?;
             let are_acquainted =
@@ -126,7 +126,7 @@ pub(crate) fn gaps<'a>(now: &Situation<'a>) -> Vec<Gap<'a>> {
 }
 
 /// Whether a server waits outside the cluster for a master or a copy.
-pub(crate) fn is_behind_placeholder(now: &Situation<'_>, report: &NodeReport) -> bool {
+pub(crate) fn is_behind_placeholder(now: &GroupView<'_>, report: &NodeReport) -> bool {
     report.is_blank() || now.mover_address().is_some_and(|ip| report.follows(ip))
 }
 
@@ -146,7 +146,7 @@ pub(crate) fn forgettable(view: &View, matches: impl Fn(&ClusterNode) -> bool) -
 /// Whether this is a shard in which no server that clients were routed to still runs.
 ///
 /// A standby never is. Its pods serve reads, and applications cannot write until its promotion ends.
-pub(crate) fn is_starting(now: &Situation<'_>) -> bool {
+pub(crate) fn is_starting(now: &GroupView<'_>) -> bool {
     let serves = |pod: &DataPod| {
         let is_member = match pod.answer.given() {
             Some(report) => !is_behind_placeholder(now, report),
@@ -155,5 +155,5 @@ pub(crate) fn is_starting(now: &Situation<'_>) -> bool {
         pod.facts.role.is_some() && pod.facts.is_living() && is_member
     };
     let is_exempt = now.is_following() || now.followed_task() == Some(Task::Link);
-    now.wanted.shard.is_some() && !is_exempt && !now.seen.data.iter().any(serves)
+    now.desired.shard.is_some() && !is_exempt && !now.observed.data.iter().any(serves)
 }

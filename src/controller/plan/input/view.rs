@@ -43,11 +43,11 @@ pub struct AgreedMaster {
 
 /// The meaning of one observation.
 #[derive(Clone, Debug)]
-pub struct Situation<'a> {
+pub struct GroupView<'a> {
     /// What is wanted.
-    pub wanted: &'a Requirements,
+    pub desired: &'a Requirements,
     /// What was seen.
-    pub seen: &'a Observation,
+    pub observed: &'a Observation,
     /// What a Duke says that holds the newest list of Dukes, remembers the group and knows most of it. Of two lists with
     /// one number the one that is in force, or could sooner be.
     pub newest: Option<&'a DukeReport>,
@@ -59,18 +59,18 @@ pub struct Situation<'a> {
     pub master: Option<&'a DataPod>,
 }
 
-impl<'a> Situation<'a> {
+impl<'a> GroupView<'a> {
     /// Reads an observation.
     #[must_use]
-    pub fn of(wanted: &'a Requirements, seen: &'a Observation) -> Self {
-        let is_managed = !is_following(wanted, seen);
-        let newest = newest(seen).filter(|_| is_managed);
-        let size = newest.map_or(wanted.dukes, electors);
-        let agreed = agreed(seen, newest, size).filter(|_| is_managed);
-        let master = agreed.and_then(|agreed| pod_of(seen, agreed));
+    pub fn of(desired: &'a Requirements, observed: &'a Observation) -> Self {
+        let is_managed = !is_following(desired, observed);
+        let newest = newest(observed).filter(|_| is_managed);
+        let size = newest.map_or(desired.dukes, electors);
+        let agreed = agreed(observed, newest, size).filter(|_| is_managed);
+        let master = agreed.and_then(|agreed| pod_of(observed, agreed));
         let found = Self {
-            wanted,
-            seen,
+            desired,
+            observed,
             newest,
             size,
             agreed,
@@ -81,8 +81,8 @@ impl<'a> Situation<'a> {
 
     pub(crate) fn mode(&self) -> Mode {
         Mode {
-            activity: self.wanted.activity,
-            is_paused: self.wanted.pods.lifecycle.paused,
+            activity: self.desired.activity,
+            is_paused: self.desired.pods.lifecycle.paused,
         }
     }
 
@@ -93,13 +93,13 @@ impl<'a> Situation<'a> {
 
     /// The live Deployment of the Dukes.
     pub(crate) fn deployment(&self) -> Option<&'a Deployment> {
-        let [_, id] = workloads(&self.wanted.names);
-        self.seen.live.get(&id)?.as_deployment()
+        let [_, id] = workloads(&self.desired.names);
+        self.observed.live.get(&id)?.as_deployment()
     }
 
     /// Whether a pod's server failed to write its AOF or its last snapshot. As master it rejects writes then.
     pub(crate) fn cannot_write(&self, pod: &DataPod) -> bool {
-        let save = self.wanted.config.live.get("save");
+        let save = self.desired.config.live.get("save");
         match pod.answer.given().map(|report| report.unwritten) {
             None | Some(Unwritten::Nothing) => false,
             Some(Unwritten::Snapshot) => save.is_none_or(|save| !save.is_empty()),
@@ -116,8 +116,8 @@ impl<'a> Situation<'a> {
     ///
     /// A pod counts from its first sync, because it has confirmed nothing before, until another pod has replaced it.
     pub(crate) fn witnesses(&self) -> Option<usize> {
-        let durability = self.wanted.master.durability;
-        let pods = self.seen.status.data_nodes.len();
+        let durability = self.desired.master.durability;
+        let pods = self.observed.status.data_nodes.len();
         let is_known = pods > 0 || self.is_fresh() || !durability.is_confirmed();
         let pods = if self.is_synchronous() {
             self.counted_pods()
@@ -129,50 +129,54 @@ impl<'a> Situation<'a> {
 
     /// Whether the group has no master by design, because it is being restored or is a standby.
     pub(crate) fn is_following(&self) -> bool {
-        is_following(self.wanted, self.seen)
+        is_following(self.desired, self.observed)
     }
 
     /// The recorded stage of a restore or standby that is under way.
     pub(crate) fn stage(&self) -> Option<FollowStage> {
-        Some(under_way(&self.seen.status)?.1.stage)
+        Some(under_way(&self.observed.status)?.1.stage)
     }
 
     /// The mover of that restore or standby.
     pub(crate) fn followed_task(&self) -> Option<Task> {
-        Some(under_way(&self.seen.status)?.0)
+        Some(under_way(&self.observed.status)?.0)
     }
 
     /// The address of that mover's Service.
     pub(crate) fn mover_address(&self) -> Option<IpAddr> {
         let id = ObjectId {
             kind: Kind::Service,
-            name: self.followed_task()?.name(&self.wanted.names),
+            name: self.followed_task()?.name(&self.desired.names),
         };
-        let service: &Service = self.seen.live.get(&id)?.downcast()?;
+        let service: &Service = self.observed.live.get(&id)?.downcast()?;
         service.spec.as_ref()?.cluster_ip.as_ref()?.parse().ok()
     }
 
     /// The status that a mover reported.
     pub(crate) fn mover_status<T: DeserializeOwned>(&self, task: Task) -> Option<T> {
-        self.seen.mover(task)?.status()
+        self.observed.mover(task)?.status()
     }
 
     /// How many data pods should be replicas.
     pub(crate) fn replicas_wanted(&self) -> u16 {
-        self.wanted
+        self.desired
             .data
             .saturating_sub((!self.is_following()).into())
     }
 
     /// The data pods that respond and are not being deleted, with their reports.
     pub(crate) fn servers(&self) -> impl Iterator<Item = (&'a DataPod, &'a NodeReport)> + use<'a> {
-        let living = self.seen.data.iter().filter(|pod| pod.facts.is_living());
+        let living = self
+            .observed
+            .data
+            .iter()
+            .filter(|pod| pod.facts.is_living());
         living.filter_map(|pod| Some((pod, pod.answer.given()?)))
     }
 
     /// The addresses of the live external Services.
     pub(crate) fn external_endpoints(&self) -> Vec<ExternalEndpoint> {
-        let objects = self.seen.live.values();
+        let objects = self.observed.live.values();
         objects.filter_map(|it| endpoint(it.downcast()?)).collect()
     }
 
@@ -180,9 +184,9 @@ impl<'a> Situation<'a> {
     pub(crate) fn silent_server(&self) -> Option<String> {
         let is_silent = |ordinal: &u16| self.servers().all(|(pod, _)| pod.ordinal != *ordinal);
         Some(
-            self.wanted
+            self.desired
                 .names
-                .pod((0..self.wanted.data).find(is_silent)?),
+                .pod((0..self.desired.data).find(is_silent)?),
         )
     }
 
@@ -197,7 +201,7 @@ impl<'a> Situation<'a> {
 
     /// The Dukes that answered, with their answers.
     pub fn answering(&self) -> impl Iterator<Item = (&'a DukePod, &'a DukeReport)> + use<'a> {
-        self.seen
+        self.observed
             .dukes
             .iter()
             .filter_map(|duke| Some((duke, duke.answer.given()?)))
@@ -224,7 +228,7 @@ impl<'a> Situation<'a> {
     #[must_use]
     pub fn lingers(&self, pod: &DukePod, report: &DukeReport) -> bool {
         let is_listed = self.newest.is_some_and(|newest| newest.lists(report));
-        is_listed && pod.facts.is_overdue(self.seen.time)
+        is_listed && pod.facts.is_overdue(self.observed.time)
     }
 
     /// Whether a majority of the Dukes answers and remembers: only they decide then.
@@ -272,12 +276,12 @@ impl<'a> Situation<'a> {
             listed.any(|member| Some(member.address) == duke.address())
         };
         let ends = duke.facts.main == MainContainer::Stopped && duke.facts.trouble.is_some();
-        ends && self.newest.is_some() && !reports(self.seen).any(names_it)
+        ends && self.newest.is_some() && !reports(self.observed).any(names_it)
     }
 
     /// The Dukes that run, as far as is known, and do not answer.
     pub fn silent(&self) -> impl Iterator<Item = &'a DukePod> + use<'a> {
-        self.seen.dukes.iter().filter(|duke| is_silent(duke))
+        self.observed.dukes.iter().filter(|duke| is_silent(duke))
     }
 
     /// Whether the group was never seeded, and has copied no data from elsewhere.
@@ -296,8 +300,8 @@ impl<'a> Situation<'a> {
             (None, MainContainer::Stopped) => duke.facts.trouble.is_some(),
             (None, MainContainer::Running) => false,
         };
-        let dukes = &self.seen.dukes;
-        let are_few = self.answering().count() < majority(self.wanted.dukes);
+        let dukes = &self.observed.dukes;
+        let are_few = self.answering().count() < majority(self.desired.dukes);
         !dukes.is_empty() && dukes.iter().all(is_blank) && are_few
     }
 
@@ -305,7 +309,12 @@ impl<'a> Situation<'a> {
     #[must_use]
     pub fn generation(&self) -> u64 {
         // Earlier versions of the operator gave the field another name. Each generation has begun an epoch.
-        let recorded = positive(self.seen.status.seed_generation.or(self.seen.status.epoch));
+        let recorded = positive(
+            self.observed
+                .status
+                .seed_generation
+                .or(self.observed.status.epoch),
+        );
         self.answering()
             .map(|(_, report)| report.generation)
             .max()
@@ -316,7 +325,7 @@ impl<'a> Situation<'a> {
     /// The highest epoch known to anyone.
     #[must_use]
     pub fn epoch(&self) -> u64 {
-        let recorded = positive(self.seen.status.epoch);
+        let recorded = positive(self.observed.status.epoch);
         self.answering()
             .map(|(_, report)| report.current_epoch)
             .max()
@@ -335,9 +344,9 @@ impl<'a> Situation<'a> {
     #[must_use]
     pub fn is_moving_master(&self) -> bool {
         let is_of_record = |pod: &DataPod| {
-            let mut nodes = self.seen.status.data_nodes.iter();
-            let node = nodes.find(|node| node.uid == pod.facts.uid);
-            let recorded = node.and_then(|node| node.run_id.as_ref());
+            let mut nodes = self.observed.status.data_nodes.iter();
+            let server = nodes.find(|server| server.uid == pod.facts.uid);
+            let recorded = server.and_then(|server| server.run_id.as_ref());
             pod.answer
                 .given()
                 .is_some_and(|it| Some(&it.run_id) == recorded)
@@ -381,16 +390,16 @@ impl<'a> Situation<'a> {
     /// made in its place takes them over, and must let none of them go unasked.
     #[must_use]
     pub fn live_data(&self) -> Option<u16> {
-        let live = self.seen.stateful_set(&self.wanted.names);
+        let live = self.observed.stateful_set(&self.desired.names);
         let replicas = live.and_then(|live| u16::try_from(live.spec.replicas?).ok());
         if replicas == Some(0) {
             // A group wakes with all its volumes, because any of them may have the newest data.
-            let recorded = self.seen.status.data_nodes.iter();
-            let ordinals = recorded.filter_map(|node| self.wanted.names.ordinal(&node.pod));
+            let recorded = self.observed.status.data_nodes.iter();
+            let ordinals = recorded.filter_map(|server| self.desired.names.ordinal(&server.pod));
             return Some(ordinals.max().map_or(0, |last| last.saturating_add(1)));
         }
-        let old = self.seen.old_pods.iter().map(|(ordinal, _)| *ordinal);
-        let ordinals = self.seen.data.iter().map(|pod| pod.ordinal).chain(old);
+        let old = self.observed.old_pods.iter().map(|(ordinal, _)| *ordinal);
+        let ordinals = self.observed.data.iter().map(|pod| pod.ordinal).chain(old);
         replicas.or_else(|| ordinals.max().map(|last| last.saturating_add(1)))
     }
 
@@ -398,17 +407,17 @@ impl<'a> Situation<'a> {
     #[must_use]
     pub fn holders_end(&self) -> u16 {
         let live = self.live_data().unwrap_or_default();
-        live.max(self.wanted.data)
+        live.max(self.desired.data)
     }
 
     /// The class that holds now. For the default, who is to be scaled away counts until it may leave: it may have more than those
     /// who stay.
     #[must_use]
     pub fn durability(&self) -> Durability {
-        if self.wanted.master.has_default_durability {
+        if self.desired.master.has_default_durability {
             default_durability(self.holders_end())
         } else {
-            self.wanted.master.durability
+            self.desired.master.durability
         }
     }
 
@@ -421,7 +430,7 @@ impl<'a> Situation<'a> {
     /// The living data pods other than the master's.
     pub fn others(&self) -> impl Iterator<Item = &'a DataPod> + use<'a> {
         let master = self.master.map(|pod| pod.facts.uid.as_str());
-        self.seen
+        self.observed
             .data
             .iter()
             .filter(move |pod| pod.facts.is_living() && Some(pod.facts.uid.as_str()) != master)
@@ -468,7 +477,7 @@ impl<'a> Situation<'a> {
     /// How many Dukes find a data pod like this.
     #[must_use]
     pub fn how_many_find(&self, pod: &DataPod, is_like: impl Fn(&KnownNode) -> bool) -> usize {
-        let is_it = |node: &KnownNode| Some(node.address) == pod.address() && is_like(node);
+        let is_it = |server: &KnownNode| Some(server.address) == pod.address() && is_like(server);
         let reports = self.agreeing_reports();
         reports
             .filter(|report| report.nodes.iter().any(is_it))
@@ -483,19 +492,21 @@ impl<'a> Situation<'a> {
 }
 
 /// A group with a master keeps it until the stage `Demoting` records a user's consent.
-fn is_following(wanted: &Requirements, seen: &Observation) -> bool {
-    let has_master =
-        || seen.data.iter().any(DataPod::answers_as_master) || reports(seen).any(|it| it.memory);
+fn is_following(desired: &Requirements, observed: &Observation) -> bool {
+    let has_master = || {
+        observed.data.iter().any(DataPod::answers_as_master)
+            || reports(observed).any(|it| it.memory)
+    };
     let is_labelled = |pod: &DataPod| pod.facts.role.as_deref() == Some(ROLE_MASTER);
-    match under_way(&seen.status).map(|(_, progress)| progress.stage) {
+    match under_way(&observed.status).map(|(_, progress)| progress.stage) {
         Some(FollowStage::Demoting) => true,
         Some(FollowStage::Following) => !has_master(),
         Some(FollowStage::Promoting | FollowStage::Promoted) => false,
         Some(FollowStage::Pending) | None => {
-            wanted.master.follow.origin.is_some()
-                && seen.status.last_master.is_none()
+            desired.master.follow.origin.is_some()
+                && observed.status.last_master.is_none()
                 && !has_master()
-                && !seen.data.iter().any(is_labelled)
+                && !observed.data.iter().any(is_labelled)
         }
     }
 }
@@ -504,8 +515,8 @@ fn is_following(wanted: &Requirements, seen: &Observation) -> bool {
 #[must_use]
 pub fn current_revision(live: &StatefulSet) -> Option<&str> {
     let status = live.status.as_ref()?;
-    let is_seen = status.observed_generation >= live.metadata.generation;
-    status.update_revision.as_deref().filter(|_| is_seen)
+    let is_observed = status.observed_generation >= live.metadata.generation;
+    status.update_revision.as_deref().filter(|_| is_observed)
 }
 
 /// More than half.
@@ -522,8 +533,8 @@ pub fn positive(number: Option<i64>) -> u64 {
         .unwrap_or(0)
 }
 
-fn reports(seen: &Observation) -> impl Iterator<Item = &DukeReport> {
-    seen.dukes.iter().filter_map(|duke| duke.answer.given())
+fn reports(observed: &Observation) -> impl Iterator<Item = &DukeReport> {
+    observed.dukes.iter().filter_map(|duke| duke.answer.given())
 }
 
 /// How many Dukes there are of which a majority is needed.
@@ -533,8 +544,8 @@ fn electors(newest: &DukeReport) -> u32 {
     u32::try_from(count).unwrap_or(u32::MAX)
 }
 
-fn newest(seen: &Observation) -> Option<&DukeReport> {
-    let held = || reports(seen).filter(|report| report.memory && report.version.number > 0);
+fn newest(observed: &Observation) -> Option<&DukeReport> {
+    let held = || reports(observed).filter(|report| report.memory && report.version.number > 0);
     held().max_by_key(|report| {
         let version = &report.version;
         let holders = held().filter(|other| other.version == *version).count();
@@ -555,18 +566,18 @@ fn is_silent(duke: &DukePod) -> bool {
 }
 
 /// The pod at a master's address, unless it is another one than was made master there: addresses are given anew.
-fn pod_of(seen: &Observation, master: AgreedMaster) -> Option<&DataPod> {
-    let (pod, status) = (seen.data_at(master.address.ip())?, &seen.status);
+fn pod_of(observed: &Observation, master: AgreedMaster) -> Option<&DataPod> {
+    let (pod, status) = (observed.data_at(master.address.ip())?, &observed.status);
     let address = master.address.to_string();
     let last = status.last_master.as_ref();
     let last =
         last.filter(|last| last.address == address && positive(status.epoch) == master.epoch);
     // A status that has not heard of the last failover still knows whose the address was.
     let mut nodes = status.data_nodes.iter();
-    let node = nodes.find(|node| node.address == address);
-    let recorded = last.map(|last| &last.pod).or_else(|| Some(&node?.pod));
+    let server = nodes.find(|server| server.address == address);
+    let recorded = last.map(|last| &last.pod).or_else(|| Some(&server?.pod));
     // Some networks give a pod the address of its predecessor.
-    let is_successor = node.is_some_and(|node| node.uid != pod.facts.uid);
+    let is_successor = server.is_some_and(|server| server.uid != pod.facts.uid);
     let is_another = recorded.is_some_and(|name| *name != pod.facts.name)
         || (is_successor && pod.facts.main == MainContainer::NeverRan);
     (pod.answers_as_master() || !is_another).then_some(pod)
@@ -574,8 +585,8 @@ fn pod_of(seen: &Observation, master: AgreedMaster) -> Option<&DataPod> {
 
 /// The newest claim, unless it is older than what is on record and only a minority makes it: such
 /// a Duke has slept through a failover. Dukes that are off the list hear of none, and are no majority however many they are.
-fn agreed(seen: &Observation, list: Option<&DukeReport>, size: u32) -> Option<AgreedMaster> {
-    let newest = reports(seen)
+fn agreed(observed: &Observation, list: Option<&DukeReport>, size: u32) -> Option<AgreedMaster> {
+    let newest = reports(observed)
         .filter(|report| report.memory)
         .filter_map(|report| {
             let (generation, epoch) = (report.generation, report.config_epoch);
@@ -587,11 +598,11 @@ fn agreed(seen: &Observation, list: Option<&DukeReport>, size: u32) -> Option<Ag
         })
         .max_by_key(|claim| (claim.generation, claim.epoch))?;
     let recorded = (
-        positive(seen.status.seed_generation),
-        positive(seen.status.epoch),
+        positive(observed.status.seed_generation),
+        positive(observed.status.epoch),
     );
     let is_current = (newest.generation, newest.epoch) >= recorded;
     let is_listed = |report: &&DukeReport| list.is_none_or(|list| list.lists(report));
-    let naming = reports(seen).filter(|report| report.memory && report.master.is_some());
+    let naming = reports(observed).filter(|report| report.memory && report.master.is_some());
     (is_current || naming.filter(is_listed).count() >= majority(size)).then_some(newest)
 }

@@ -16,7 +16,7 @@ use crate::{
         input::{
             maintenance::{Request, Turn},
             mode::{Activity, Change},
-            view::Situation,
+            view::GroupView,
         },
         pods::progress,
     },
@@ -29,14 +29,14 @@ const PROGRESS_INTERVAL: SignedDuration = SignedDuration::from_mins(1);
 
 /// Advances `state.update` by at most one stage.
 pub(super) fn plan(
-    now: &Situation<'_>,
+    now: &GroupView<'_>,
     is_behind: bool,
     status: &PipelineStatus,
     state: &mut MaintenanceStatus,
 ) -> Option<Finding> {
     let group = Group {
         now,
-        request: &now.wanted.maintenance,
+        request: &now.desired.maintenance,
         status,
         is_behind,
     };
@@ -55,29 +55,29 @@ pub(super) fn plan(
 }
 
 /// Frees the slot of an update that cannot continue.
-pub(super) fn suspend(now: &Situation<'_>, update: &mut AutomaticUpdate) {
+pub(super) fn suspend(now: &GroupView<'_>, update: &mut AutomaticUpdate) {
     if update.stage.holds_slot() {
         enter(now, update, UpdateStage::Suspended);
     }
 }
 
 /// The time as the API server stores it.
-fn stamp(now: &Situation<'_>) -> Time {
-    let time = now.seen.time;
+fn stamp(now: &GroupView<'_>) -> Time {
+    let time = now.observed.time;
     Time(Timestamp::from_second(time.as_second()).unwrap_or(time))
 }
 
-fn enter(now: &Situation<'_>, update: &mut AutomaticUpdate, stage: UpdateStage) {
+fn enter(now: &GroupView<'_>, update: &mut AutomaticUpdate, stage: UpdateStage) {
     (update.stage, update.since) = (stage, stamp(now));
 }
 
-fn start(now: &Situation<'_>, update: &mut AutomaticUpdate) {
+fn start(now: &GroupView<'_>, update: &mut AutomaticUpdate) {
     enter(now, update, UpdateStage::Running);
     update.started_at = Some(stamp(now));
 }
 
 struct Group<'a> {
-    now: &'a Situation<'a>,
+    now: &'a GroupView<'a>,
     request: &'a Request,
     /// The status of this plan.
     status: &'a PipelineStatus,
@@ -90,7 +90,7 @@ impl Group<'_> {
     }
 
     fn age(&self, update: &AutomaticUpdate) -> SignedDuration {
-        self.now.seen.time.duration_since(update.since.0)
+        self.now.observed.time.duration_since(update.since.0)
     }
 
     /// The user may have pinned the image, or chosen another series.
@@ -161,7 +161,7 @@ impl Group<'_> {
         };
         let mut message = format!("the update to {} {why}", update.describe());
         let needs_user = matches!(reason, Reason::UpdateBlocked | Reason::UpdateOverdue);
-        if needs_user && !self.now.wanted.pods.lifecycle.paused {
+        if needs_user && !self.now.desired.pods.lifecycle.paused {
             message.extend([". To update by hand, ", &self.by_hand(&update)]);
         }
         Some((update, (reason, message)))
@@ -169,7 +169,7 @@ impl Group<'_> {
 
     /// A restart applies the pod templates, but no patch release.
     fn by_hand(&self, update: &AutomaticUpdate) -> String {
-        let name = self.now.wanted.names.pipeline();
+        let name = self.now.desired.names.pipeline();
         let image = update.image.iter();
         let image = image.map(|it| {
             format!("set spec.pipeline.image to {it} (which ends automatic patch releases)")
@@ -182,23 +182,23 @@ impl Group<'_> {
 
     /// Why the group cannot ask for a slot.
     fn obstacle(&self, turn: Option<&Turn>) -> Option<Finding> {
-        let (wanted, window) = (self.now.wanted, self.request.window.as_ref());
+        let (desired, window) = (self.now.desired, self.request.window.as_ref());
         let blocked = |why: &str| Some((Reason::UpdateBlocked, why.to_owned()));
         let pending = |why: &str| Some((Reason::UpdatePending, format!("is waiting {why}")));
-        if wanted.pods.lifecycle.paused {
+        if desired.pods.lifecycle.paused {
             pending("until spec.paused is removed")
-        } else if wanted.data == 1 && wanted.pods.one_pod.is_none() {
+        } else if desired.data == 1 && desired.pods.one_pod.is_none() {
             blocked(
                 "would stop the only data pod; set spec.duke.replicas to 0 so that the operator borrows a replica",
             )
-        } else if wanted.pods.lifecycle.master_update == MasterUpdateStrategy::Supervised {
+        } else if desired.pods.lifecycle.master_update == MasterUpdateStrategy::Supervised {
             blocked("needs a switchover; remove spec.pipeline.masterUpdateStrategy")
         } else if let Some(Turn::Stopped(group)) = turn {
             let why = format!(
                 "is stopped, because it has failed in Pipeline {group}; follow its condition Maintained"
             );
             Some((Reason::UpdateStopped, why))
-        } else if let Some(opens) = window.and_then(|it| it.closed_until(self.now.seen.time)) {
+        } else if let Some(opens) = window.and_then(|it| it.closed_until(self.now.observed.time)) {
             pending(&format!("for the window at {opens}"))
         } else if self.is_ready() {
             None
@@ -212,7 +212,7 @@ impl Group<'_> {
         self.age(update) >= OVERDUE
             && windows.all(|window| {
                 let first = window.start(update.since.0);
-                first.is_some_and(|it| self.now.seen.time.duration_since(it) >= window.duration)
+                first.is_some_and(|it| self.now.observed.time.duration_since(it) >= window.duration)
             })
     }
 

@@ -17,7 +17,7 @@ use crate::{
     api::{ConditionStatus, ConditionType, Reason, Verdict, label},
     controller::{
         observe::DataPod,
-        plan::{input::view::Situation, pods::one_pod, step::answer::OrderAnswer},
+        plan::{input::view::GroupView, pods::one_pod, step::answer::OrderAnswer},
     },
     redis_client::node::{LastSave, Unwritten},
 };
@@ -50,8 +50,8 @@ impl Order<'_> {
 
 /// Reads the order of this moment.
 #[must_use]
-pub fn read<'a>(now: &Situation<'a>) -> Order<'a> {
-    let Some(order) = now.seen.order.as_deref() else {
+pub fn read<'a>(now: &GroupView<'a>) -> Order<'a> {
+    let Some(order) = now.observed.order.as_deref() else {
         return Order::None;
     };
     let name = order.trim();
@@ -68,15 +68,15 @@ pub fn read<'a>(now: &Situation<'a>) -> Order<'a> {
             answered(false, note)
         };
     }
-    let ordinal = now.wanted.names.ordinal(name);
+    let ordinal = now.desired.names.ordinal(name);
     if ordinal.is_none_or(|ordinal| ordinal >= now.holders_end()) {
         let note =
             format!("the operator did not promote {name:?}: it is not a data pod of this Pipeline");
         return answered(false, note);
     }
-    let pod = now.seen.data.iter().find(|pod| {
+    let pod = now.observed.data.iter().find(|pod| {
         let answers = pod.answer.given().is_some_and(|report| !report.loading);
-        pod.facts.name == name && pod.facts.may_serve(now.seen.time) && answers
+        pod.facts.name == name && pod.facts.may_serve(now.observed.time) && answers
     });
     let Some(pod) = pod else {
         return Order::Waiting(format!("{name} was selected but does not respond yet"));
@@ -112,7 +112,7 @@ fn answer(order: &str, granted: bool, note: String) -> OrderAnswer {
 }
 
 /// The master of a group that needs nobody to choose one.
-fn serving<'a>(now: &Situation<'a>) -> Option<&'a DataPod> {
+fn serving<'a>(now: &GroupView<'a>) -> Option<&'a DataPod> {
     now.master
         .filter(|_| now.has_majority() && now.master_answers() && !now.master_is_down())
 }
@@ -120,9 +120,9 @@ fn serving<'a>(now: &Situation<'a>) -> Option<&'a DataPod> {
 /// What the condition `DataLost` says; nothing for a group that never lost any. Once true it stays so
 /// until a human has accepted the loss.
 #[must_use]
-pub fn loss(now: &Situation<'_>, order: &Order<'_>) -> Option<Verdict> {
+pub fn loss(now: &GroupView<'_>, order: &Order<'_>) -> Option<Verdict> {
     let kind = ConditionType::DataLost;
-    let mut conditions = now.seen.status.conditions.iter();
+    let mut conditions = now.observed.status.conditions.iter();
     let known = conditions.find(|known| known.type_ == kind.as_str() && known.status == "True");
     let Some(known) = known else {
         let master = now.master.filter(|_| now.master_answers())?;
@@ -155,7 +155,7 @@ pub fn loss(now: &Situation<'_>, order: &Order<'_>) -> Option<Verdict> {
 }
 
 /// Only the name of the present master acknowledges a loss, so the message follows a failover.
-fn for_present_master(now: &Situation<'_>, message: &str) -> String {
+fn for_present_master(now: &GroupView<'_>, message: &str) -> String {
     let both = message.split_once(ACKNOWLEDGE).zip(serving(now));
     both.map_or_else(
         || message.to_owned(),
@@ -176,7 +176,7 @@ pub fn lost(what: &str, master: &str) -> Verdict {
 }
 
 /// Like [`lost`], but without an acknowledgement if the spec of one pod accepts the loss at every crash.
-pub(super) fn lost_in(now: &Situation<'_>, what: &str, master: &str) -> Verdict {
+pub(super) fn lost_in(now: &GroupView<'_>, what: &str, master: &str) -> Verdict {
     if !one_pod::accepts_loss(now) {
         return lost(what, master);
     }
@@ -186,7 +186,7 @@ pub(super) fn lost_in(now: &Situation<'_>, what: &str, master: &str) -> Verdict 
         reason: Reason::Accepted,
         message: format!(
             "at {:.0}: {what}. No acknowledgement is needed, because this group of one pod is a cache or has an emptyDir",
-            now.seen.time
+            now.observed.time
         ),
     }
 }
@@ -194,16 +194,16 @@ pub(super) fn lost_in(now: &Situation<'_>, what: &str, master: &str) -> Verdict 
 /// A master that the Dukes took back with nothing, in a group that had data: they do so when everybody is empty. Clients may
 /// have written there since.
 #[must_use]
-pub fn began_empty<'a>(now: &Situation<'a>) -> Option<&'a DataPod> {
+pub fn began_empty<'a>(now: &GroupView<'a>) -> Option<&'a DataPod> {
     let (master, status) = (
         now.master.filter(|_| now.master_answers())?,
-        &now.seen.status,
+        &now.observed.status,
     );
     let report = master.answer.given()?;
     let recorded = status
         .data_nodes
         .iter()
-        .find(|node| node.pod == master.facts.name)?;
+        .find(|server| server.pod == master.facts.name)?;
     let is_new = *recorded.run_id.as_ref()? != report.run_id;
     let names = [&report.history.id, &report.history.before];
     let goes_on = names.iter().any(|name| status.histories.contains(name));

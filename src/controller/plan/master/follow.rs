@@ -37,7 +37,7 @@ use crate::{
     controller::{
         observe::DataPod,
         plan::{
-            input::{mode::Change, view::Situation},
+            input::{mode::Change, view::GroupView},
             master::shard::bootstrap,
             step::{Action, LATER, SOON, ServerCommand, Step, answer::OrderAnswer},
         },
@@ -58,9 +58,9 @@ pub(crate) mod timers;
 const PROMPTLY: Duration = Duration::from_millis(200);
 
 /// Whether Dukes should run. They must not during a demotion, and a standby starts them only for its promotion.
-pub(crate) fn needs_dukes(now: &Situation<'_>) -> bool {
+pub(crate) fn needs_dukes(now: &GroupView<'_>) -> bool {
     let stays = matches!(
-        now.wanted.master.follow.origin.as_deref(),
+        now.desired.master.follow.origin.as_deref(),
         Some(Origin::Standby(_, Promote::Never))
     );
     !(now.is_following() && (stays || now.stage() == Some(FollowStage::Demoting)))
@@ -81,11 +81,11 @@ pub(crate) struct Follow {
 }
 
 impl Follow {
-    pub(crate) fn of(now: &Situation<'_>) -> Self {
-        let Some(origin) = now.wanted.master.follow.origin.as_deref() else {
+    pub(crate) fn of(now: &GroupView<'_>) -> Self {
+        let Some(origin) = now.desired.master.follow.origin.as_deref() else {
             return Self::default();
         };
-        let progress = origin.progress(&now.seen.status).cloned();
+        let progress = origin.progress(&now.observed.status).cloned();
         let mut follow = Self {
             progress: progress.unwrap_or_default(),
             ..Self::default()
@@ -121,7 +121,7 @@ impl Follow {
     }
 
     /// Replaces a bootstrap that would start the group empty with a restore, if the spec asks for that.
-    pub(super) fn intercept(&mut self, now: &Situation<'_>, seeding: Seeding) -> Seeding {
+    pub(super) fn intercept(&mut self, now: &GroupView<'_>, seeding: Seeding) -> Seeding {
         let Some(progress) = own_store::recovery(now, &seeding) else {
             return kept_data::record(now, seeding);
         };
@@ -136,14 +136,14 @@ impl Follow {
         Seeding::Waiting(message)
     }
 
-    fn source(&mut self, now: &Situation<'_>, origin: &Origin) -> Source {
+    fn source(&mut self, now: &GroupView<'_>, origin: &Origin) -> Source {
         match origin {
             Origin::Restore(store, _) => restore::read(now, store, &mut self.progress),
             Origin::Standby(_, promote) => shard_standby::read(now, *promote, &mut self.progress),
         }
     }
 
-    fn begin(&mut self, now: &Situation<'_>, origin: &Origin) -> Finding {
+    fn begin(&mut self, now: &GroupView<'_>, origin: &Origin) -> Finding {
         let source = self.source(now, origin);
         let has_served = !now.is_following();
         let holder = now.servers().find(|(_, it)| it.keys > 0);
@@ -171,7 +171,7 @@ impl Follow {
         {
             return finding;
         }
-        if has_served && now.wanted.pods.lifecycle.paused {
+        if has_served && now.desired.pods.lifecycle.paused {
             return (
                 Reason::Paused,
                 "the Dukes have to stop first; remove spec.paused".to_owned(),
@@ -179,8 +179,8 @@ impl Follow {
         }
         self.replaces = data.is_some()
             || (may_replace(now)
-                && now.wanted.master.follow.backup.is_some()
-                && now.wanted.master.follow.has_bootstrap);
+                && now.desired.master.follow.backup.is_some()
+                && now.desired.master.follow.has_bootstrap);
         self.progress.stage = if has_served {
             FollowStage::Demoting
         } else {
@@ -192,15 +192,15 @@ impl Follow {
         )
     }
 
-    fn demote(&mut self, now: &Situation<'_>) -> Finding {
+    fn demote(&mut self, now: &GroupView<'_>) -> Finding {
         // A Duke would take the demoted master for a failed one, and promote another server.
-        if let Some(duke) = now.seen.dukes.first() {
+        if let Some(duke) = now.observed.dukes.first() {
             return (
                 Reason::Syncing,
                 format!("waiting for {} to stop", duke.facts.name),
             );
         }
-        if now.wanted.master.follow.own_store == Some(OwnStore::Restore) {
+        if now.desired.master.follow.own_store == Some(OwnStore::Restore) {
             self.progress.stage = FollowStage::Pending;
             return (Reason::Syncing, "the Dukes have stopped".to_owned());
         }
@@ -217,7 +217,7 @@ impl Follow {
         )
     }
 
-    fn replicate(&mut self, now: &Situation<'_>, origin: &Origin) -> Finding {
+    fn replicate(&mut self, now: &GroupView<'_>, origin: &Origin) -> Finding {
         let source = self.source(now, origin);
         self.steps = attach(now);
         if let Some(history) = source.replacement.filter(|_| may_replace(now)) {
@@ -240,7 +240,7 @@ impl Follow {
         source.finding
     }
 
-    fn promote(&mut self, now: &Situation<'_>) -> Finding {
+    fn promote(&mut self, now: &GroupView<'_>) -> Finding {
         let progress = &mut self.progress;
         let is_delayed = now.followed_task() == Some(Task::Link)
             && now.servers().any(|(_, it)| timers::is_cluster_down(it));
@@ -260,7 +260,7 @@ impl Follow {
         let is_lost = now.silent_server().is_none()
             && now.servers().all(|(_, it)| !it.loading)
             && promotion::eligible(now, progress).is_empty();
-        if is_lost && now.seen.status.last_master.is_none() {
+        if is_lost && now.observed.status.last_master.is_none() {
             (progress.stage, progress.position) = (FollowStage::Following, None);
             return (
                 Reason::Syncing,
@@ -274,23 +274,23 @@ impl Follow {
             .servers()
             .filter(|(_, it)| it.role != Role::Master && (is_unmanaged || follows_mover(it)));
         self.steps = attached
-            .filter(|_| now.wanted.shard.is_none())
+            .filter(|_| now.desired.shard.is_none())
             .filter_map(|(pod, it)| point(pod, it, nowhere))
             .collect();
         promoting()
     }
 
     /// Reads `accept-data-loss`, which cannot select a master while the group follows.
-    pub(crate) fn order<'a>(&self, now: &Situation<'a>) -> Order<'a> {
+    pub(crate) fn order<'a>(&self, now: &GroupView<'a>) -> Order<'a> {
         let is_ours = now.is_following() || may_replace(now);
-        let Some(order) = now.seen.order.clone().filter(|_| is_ours) else {
+        let Some(order) = now.observed.order.clone().filter(|_| is_ours) else {
             return data_loss::read(now);
         };
         let note = if self.replaces {
             "the source's data replaces the data of this Pipeline"
         } else if !may_replace(now) {
             "a pod cannot be selected during a restore or in a standby; promote a standby with spec.standby.promote"
-        } else if self.verdict.is_none() && now.wanted.master.follow.has_standby {
+        } else if self.verdict.is_none() && now.desired.master.follow.has_standby {
             SPENT_STANDBY
         } else if self.verdict.is_none() {
             "no restore or standby is waiting to replace the data; add spec.standby before the annotation"
@@ -308,10 +308,10 @@ impl Follow {
     }
 
     /// What the link needs besides the spec.
-    pub(crate) fn link(&self, now: &Situation<'_>) -> LinkState {
+    pub(crate) fn link(&self, now: &GroupView<'_>) -> LinkState {
         LinkState {
             target: now
-                .wanted
+                .desired
                 .master
                 .follow
                 .has_standby
@@ -322,31 +322,31 @@ impl Follow {
     }
 
     /// The next value of `status.restore`.
-    pub(crate) fn restore_status(&self, now: &Situation<'_>) -> Option<FollowStatus> {
+    pub(crate) fn restore_status(&self, now: &GroupView<'_>) -> Option<FollowStatus> {
         if self.recovers
             || matches!(
-                now.wanted.master.follow.origin.as_deref(),
+                now.desired.master.follow.origin.as_deref(),
                 Some(Origin::Restore(..))
             )
         {
             return Some(self.progress.clone());
         }
-        let recorded = now.seen.status.restore.clone();
+        let recorded = now.observed.status.restore.clone();
         let recorded = recorded.filter(|it| it.stage != FollowStage::Pending);
         recorded.or_else(|| kept_data::of_adopted_master(now))
     }
 
     /// The next value of `status.standby`.
-    pub(crate) fn standby_status(&self, now: &Situation<'_>) -> Option<FollowStatus> {
-        if let Some(Origin::Standby(..)) = now.wanted.master.follow.origin.as_deref() {
+    pub(crate) fn standby_status(&self, now: &GroupView<'_>) -> Option<FollowStatus> {
+        if let Some(Origin::Standby(..)) = now.desired.master.follow.origin.as_deref() {
             return Some(self.progress.clone());
         }
-        let recorded = now.seen.status.standby.clone();
-        recorded.filter(|_| now.wanted.master.follow.has_standby)
+        let recorded = now.observed.status.standby.clone();
+        recorded.filter(|_| now.desired.master.follow.has_standby)
     }
 
     /// The commands that point servers at the mover or detach them.
-    pub(crate) fn steps(&self, now: &Situation<'_>) -> &[Step] {
+    pub(crate) fn steps(&self, now: &GroupView<'_>) -> &[Step] {
         if now.may(Change::Master) {
             &self.steps
         } else {
@@ -355,7 +355,7 @@ impl Follow {
     }
 
     /// Adjusts the `usual` time until the next reconcile.
-    pub(crate) fn pause(&self, now: &Situation<'_>, usual: Duration) -> Duration {
+    pub(crate) fn pause(&self, now: &GroupView<'_>, usual: Duration) -> Duration {
         let Some(verdict) = self.verdict.as_ref().filter(|_| now.may(Change::Master)) else {
             return usual;
         };
@@ -376,8 +376,8 @@ impl Follow {
     }
 }
 
-fn may_replace(now: &Situation<'_>) -> bool {
-    now.seen.order.as_deref().map(str::trim) == Some(REPLACE)
+fn may_replace(now: &GroupView<'_>) -> bool {
+    now.observed.order.as_deref().map(str::trim) == Some(REPLACE)
 }
 
 fn existing_data(origin: &Origin, what: &str) -> Finding {
@@ -398,8 +398,8 @@ fn promoting() -> Finding {
 }
 
 /// Points every server at the mover's Service, whose address outlasts the mover's pods.
-fn attach(now: &Situation<'_>) -> Vec<Step> {
-    if now.wanted.shard.is_some() {
+fn attach(now: &GroupView<'_>) -> Vec<Step> {
+    if now.desired.shard.is_some() {
         return bootstrap::restarts(now);
     }
     let step = |(pod, report): (&DataPod, &NodeReport)| {

@@ -15,7 +15,7 @@ use crate::{
     controller::{
         observe::DukePod,
         plan::{
-            input::view::{Situation, majority},
+            input::view::{GroupView, majority},
             step::{Action, DukeCommand, Step},
         },
     },
@@ -40,13 +40,13 @@ pub struct Membership {
 impl Membership {
     /// The lists for this moment, or nothing while too few Dukes are known to begin.
     #[must_use]
-    pub fn of(now: &Situation<'_>) -> Option<Self> {
+    pub fn of(now: &GroupView<'_>) -> Option<Self> {
         let members = members(now);
         let count = u32::try_from(members.len()).unwrap_or(u32::MAX);
         let is_begun = now.newest.is_some();
-        let enough = majority(now.wanted.dukes);
+        let enough = majority(now.desired.dukes);
         (!now.is_following() && (is_begun || members.len() >= enough)).then(|| Self {
-            quorum: now.wanted.quorum_of(count),
+            quorum: now.desired.quorum_of(count),
             members,
             nodes: data_nodes::of_record(now),
         })
@@ -54,14 +54,14 @@ impl Membership {
 
     /// The steps that bring every answering Duke's lists up to date.
     #[must_use]
-    pub fn steps(&self, now: &Situation<'_>) -> Vec<Step> {
+    pub fn steps(&self, now: &GroupView<'_>) -> Vec<Step> {
         let mut steps = self.roster_steps(now);
-        steps.extend(self.node_list_steps(now));
+        steps.extend(self.server_list_steps(now));
         steps
     }
 
     /// The same of the list of Dukes. Those who leave are told, too: they may still vote by the list before.
-    fn roster_steps(&self, now: &Situation<'_>) -> Vec<Step> {
+    fn roster_steps(&self, now: &GroupView<'_>) -> Vec<Step> {
         let Some(newest) = now.newest else {
             return Vec::new();
         };
@@ -94,7 +94,7 @@ impl Membership {
     ///
     /// Nor is there a next one while too few can be told to bring it into force. Whoever took it would vote with none of those
     /// who are out of the operator's reach, and another operator might tell these another one.
-    fn next(&self, now: &Situation<'_>, newest: &DukeReport) -> Roster {
+    fn next(&self, now: &GroupView<'_>, newest: &DukeReport) -> Roster {
         let next = self.next_members(now, newest);
         let changes = newest.members.iter().any(|one| !next.contains(one))
             || next.len() != newest.members.len();
@@ -114,12 +114,12 @@ impl Membership {
     ///
     /// Deleted Dukes that run on, for want of a kubelet, keep the group from being seeded, and may be the only ones
     /// who remember it: they stay until those who come in their place have learnt from them.
-    fn next_members(&self, now: &Situation<'_>, newest: &DukeReport) -> Vec<Member> {
-        let (listed, mut wanted) = (&newest.members, self.members.clone());
-        if !wanted.iter().any(|one| is_among(listed, one)) {
-            wanted.extend(lingering(now));
+    fn next_members(&self, now: &GroupView<'_>, newest: &DukeReport) -> Vec<Member> {
+        let (listed, mut desired) = (&newest.members, self.members.clone());
+        if !desired.iter().any(|one| is_among(listed, one)) {
+            desired.extend(lingering(now));
         }
-        let next = successors(&wanted, listed);
+        let next = successors(&desired, listed);
         let stays = |(_, report): &(_, &DukeReport)| next.iter().any(|one| one.id == report.id);
         let remembering = now.remembering().filter(stays).count();
         if remembering < tellers(next.len()).max(1) {
@@ -130,12 +130,12 @@ impl Membership {
 
     /// The same of the list of data nodes.
     #[must_use]
-    pub fn node_list_steps(&self, now: &Situation<'_>) -> Vec<Step> {
+    pub fn server_list_steps(&self, now: &GroupView<'_>) -> Vec<Step> {
         if self.nodes.is_empty() {
             return Vec::new();
         }
         let known = |report: &DukeReport| -> BTreeSet<SocketAddr> {
-            report.nodes.iter().map(|node| node.address).collect()
+            report.nodes.iter().map(|server| server.address).collect()
         };
         let reports = || now.answering().map(|(_, report)| report);
         let newest = reports().map(|report| report.nodes_version).max();
@@ -187,14 +187,14 @@ impl Lists<'_> {
     }
 }
 
-fn former(now: &Situation<'_>, newest: &DukeReport) -> Option<Roster> {
+fn former(now: &GroupView<'_>, newest: &DukeReport) -> Option<Roster> {
     let (version, members) = newest.former.as_ref()?;
     Some(roster(now, version, members))
 }
 
 /// The list of this version, as it is told. A version stands for names: whoever has another address by now is listed with that, or
 /// a list that is not in force yet might never be.
-fn roster(now: &Situation<'_>, version: &Version, members: &[Member]) -> Roster {
+fn roster(now: &GroupView<'_>, version: &Version, members: &[Member]) -> Roster {
     let count = u32::try_from(members.len()).unwrap_or(u32::MAX);
     let present = |member: &Member| Member {
         address: answers_at(now, &member.id).unwrap_or(member.address),
@@ -203,25 +203,25 @@ fn roster(now: &Situation<'_>, version: &Version, members: &[Member]) -> Roster 
     Roster {
         generation: version.generation,
         number: version.number,
-        quorum: now.wanted.quorum_of(count),
+        quorum: now.desired.quorum_of(count),
         members: members.iter().map(present).collect(),
     }
 }
 
 /// Where the Duke of this name answers, if it does.
-fn answers_at(now: &Situation<'_>, id: &str) -> Option<SocketAddr> {
+fn answers_at(now: &GroupView<'_>, id: &str) -> Option<SocketAddr> {
     let (pod, _) = now.answering().find(|(_, report)| report.id == id)?;
     pod.address()
 }
 
 /// Whether all Dukes are of the present template and number.
 #[must_use]
-pub fn dukes_are_updated(now: &Situation<'_>, deployment: Option<&Deployment>) -> bool {
+pub fn dukes_are_updated(now: &GroupView<'_>, deployment: Option<&Deployment>) -> bool {
     deployment.is_some_and(|live| {
         let Some(status) = &live.status else {
             return false;
         };
-        let count = i32::try_from(now.wanted.dukes).ok();
+        let count = i32::try_from(now.desired.dukes).ok();
         status.observed_generation >= live.metadata.generation
             && status.updated_replicas.or(Some(0)) == count
             && status.replicas.or(Some(0)) == count
@@ -229,8 +229,8 @@ pub fn dukes_are_updated(now: &Situation<'_>, deployment: Option<&Deployment>) -
 }
 
 /// Whether an update may replace all Dukes at once, because they have no election state.
-pub(crate) fn may_replace_all(now: &Situation<'_>) -> bool {
-    if now.wanted.dukes == 0 {
+pub(crate) fn may_replace_all(now: &GroupView<'_>) -> bool {
+    if now.desired.dukes == 0 {
         // The API server refuses a strategy that may replace no pod.
         return false;
     }
@@ -240,33 +240,35 @@ pub(crate) fn may_replace_all(now: &Situation<'_>) -> bool {
 /// How many Dukes there should be for the moment: on the way down one less at a time, so that the
 /// ones that stay are always a majority of those on the list.
 #[must_use]
-pub fn dukes_now(now: &Situation<'_>) -> u32 {
-    let wanted = now.wanted.dukes;
+pub fn dukes_now(now: &GroupView<'_>) -> u32 {
+    let desired = now.desired.dukes;
     let lingering = u32::try_from(lingering(now).len()).unwrap_or(u32::MAX);
     let size = now
         .newest
         .map_or(0, DukeReport::size)
         .saturating_sub(lingering);
-    if size <= wanted {
-        return wanted;
+    if size <= desired {
+        return desired;
     }
     let mut present = now
         .answering()
-        .filter(|(pod, _)| !pod.facts.is_overdue(now.seen.time));
+        .filter(|(pod, _)| !pod.facts.is_overdue(now.observed.time));
     let settled = present.all(|(_, report)| is_up_to_date(now, report)) && now.has_majority();
     // The Deployment would give up any one, since it takes all of them for alive.
     let is_lost =
         |pod: &DukePod| pod.facts.ready && pod.facts.is_living() && pod.answer.given().is_none();
-    size.saturating_sub(u32::from(settled && !now.seen.dukes.iter().any(is_lost)))
+    size.saturating_sub(u32::from(
+        settled && !now.observed.dukes.iter().any(is_lost),
+    ))
 }
 
 /// Whether somebody who drains a node may take a Duke away now, as far as their readiness does not tell.
 ///
 /// # Errors
 /// Why not: a sentence for the budget's annotation.
-pub fn may_be_evicted(now: &Situation<'_>) -> Result<(), &'static str> {
+pub fn may_be_evicted(now: &GroupView<'_>) -> Result<(), &'static str> {
     let is_lost = |pod: &DukePod| pod.facts.is_ready_in_vain() && pod.facts.is_living();
-    if now.seen.dukes.iter().any(is_lost) {
+    if now.observed.dukes.iter().any(is_lost) {
         return Err(
             "a ready Duke is unreachable from the other Dukes; if this persists, delete the pod \
              labelled out-of-sync",
@@ -276,7 +278,7 @@ pub fn may_be_evicted(now: &Situation<'_>) -> Result<(), &'static str> {
 }
 
 /// The Dukes on the newest list that should be gone by now, and remember the group.
-fn lingering(now: &Situation<'_>) -> Vec<Member> {
+fn lingering(now: &GroupView<'_>) -> Vec<Member> {
     let all = now
         .remembering()
         .filter(|(pod, report)| now.lingers(pod, report));
@@ -288,7 +290,7 @@ fn lingering(now: &Situation<'_>) -> Vec<Member> {
 }
 
 /// Whether a Duke holds the newest list, and knows that it is in force.
-fn is_up_to_date(now: &Situation<'_>, report: &DukeReport) -> bool {
+fn is_up_to_date(now: &GroupView<'_>, report: &DukeReport) -> bool {
     let holds = |newest: &DukeReport| report.version == newest.version;
     report.in_force && now.newest.is_some_and(holds)
 }
@@ -296,7 +298,7 @@ fn is_up_to_date(now: &Situation<'_>, report: &DukeReport) -> bool {
 /// Every Duke whose id is known: from itself, or from what others hold of its address. One that does not answer stays
 /// as long as its pod is there, and one whose pod is gone until another takes its place: that it cannot be seen does
 /// not prove that it is dead, and a majority of fewer is none the safer.
-fn members(now: &Situation<'_>) -> Vec<Member> {
+fn members(now: &GroupView<'_>) -> Vec<Member> {
     let listed = now.newest.map_or(&[][..], |newest| &newest.members);
     let told: BTreeMap<SocketAddr, &Member> = now
         .answering()
@@ -305,7 +307,7 @@ fn members(now: &Situation<'_>) -> Vec<Member> {
         .filter(|member| answers_at(now, &member.id).is_none())
         .map(|member| (member.address, member))
         .collect();
-    let dukes = now.seen.dukes.iter();
+    let dukes = now.observed.dukes.iter();
     let staying = dukes.filter(|pod| !pod.facts.terminating);
     let mut members: Vec<Member> = staying
         .filter_map(|pod| {
@@ -319,9 +321,9 @@ fn members(now: &Situation<'_>) -> Vec<Member> {
         .collect();
     members.sort();
     members.dedup_by(|one, other| one.id == other.id);
-    let wanted = usize::try_from(now.wanted.dukes).unwrap_or(usize::MAX);
+    let desired = usize::try_from(now.desired.dukes).unwrap_or(usize::MAX);
     for gone in listed {
-        if members.len() < wanted.min(listed.len()) && !is_among(&members, gone) {
+        if members.len() < desired.min(listed.len()) && !is_among(&members, gone) {
             members.push(gone.clone());
         }
     }
@@ -336,15 +338,15 @@ fn is_among(members: &[Member], duke: &Member) -> bool {
 
 /// Those who are wanted and may be on the list after this one. Newcomers learn the group's past from a majority: no more
 /// of them come at a time than those who stay can tell. If nobody stays, nothing changes until the group is seeded.
-fn successors(wanted: &[Member], listed: &[Member]) -> Vec<Member> {
+fn successors(desired: &[Member], listed: &[Member]) -> Vec<Member> {
     let stays = |one: &Member| is_among(listed, one);
-    let (mut next, new): (Vec<_>, Vec<_>) = wanted.iter().cloned().partition(stays);
+    let (mut next, new): (Vec<_>, Vec<_>) = desired.iter().cloned().partition(stays);
     let staying = next.len();
     if staying == 0 {
         return listed.to_vec();
     }
     let may_come = |count: &usize| tellers(*count) <= staying;
-    let most = (staying..=wanted.len()).rfind(may_come).unwrap_or(staying);
+    let most = (staying..=desired.len()).rfind(may_come).unwrap_or(staying);
     next.extend(new.into_iter().take(most.saturating_sub(staying)));
     next.sort();
     next

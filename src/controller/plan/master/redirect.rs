@@ -12,7 +12,7 @@ use kube::ResourceExt as _;
 use super::roles;
 use crate::{
     controller::plan::{
-        input::view::{Situation, positive},
+        input::view::{GroupView, positive},
         step::{ApiRequest, Step, Target},
     },
     render::service::slice::provisional,
@@ -22,8 +22,8 @@ use crate::{
 const SILENCE: &str = "had no answer";
 
 /// The steps that precede all others when a failover has not been recorded yet.
-pub(crate) fn steps(now: &Situation<'_>) -> Vec<Step> {
-    let recorded = positive(now.seen.status.epoch);
+pub(crate) fn steps(now: &GroupView<'_>) -> Vec<Step> {
+    let recorded = positive(now.observed.status.epoch);
     let Some(agreed) = now.agreed.filter(|it| it.epoch > recorded) else {
         return Vec::new();
     };
@@ -42,7 +42,11 @@ pub(crate) fn steps(now: &Situation<'_>) -> Vec<Step> {
             .flatten()
             .flat_map(|it| &it.addresses);
         let listed = listed.filter_map(|it| it.parse().ok()).collect();
-        let mut pods = now.seen.data.iter().filter(|it| it.facts.is_among(&listed));
+        let mut pods = now
+            .observed
+            .data
+            .iter()
+            .filter(|it| it.facts.is_among(&listed));
         let lost = pods.find(|pod| now.how_many_find(pod, |node| !node.up) > 0)?;
         let endpoint = provisional(&slice.namespace()?, slice, &master)?;
         let target = Target::new(&slice.name_any(), &slice.uid()?);
@@ -50,6 +54,6 @@ pub(crate) fn steps(now: &Situation<'_>) -> Vec<Step> {
         let why = format!("{} is lost, and {} is master", lost.facts.name, master.pod);
         Some(request.step(why))
     };
-    let slices = now.seen.master_slices.iter();
+    let slices = now.observed.master_slices.iter();
     slices.filter_map(|it| redirect(it)).collect()
 }

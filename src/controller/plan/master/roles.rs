@@ -17,7 +17,7 @@ use crate::{
     controller::{
         observe::{Answer, DataPod, DukePod, MainContainer, PodFacts},
         plan::{
-            input::{topology, view::Situation},
+            input::{topology, view::GroupView},
             step::{Action, ApiRequest, Step},
         },
     },
@@ -42,12 +42,12 @@ pub struct Endpoints {
 
 /// The pod that takes writes, as far as anybody knows.
 #[must_use]
-pub fn master_pod<'a>(now: &Situation<'a>) -> Option<&'a DataPod> {
+pub fn master_pod<'a>(now: &GroupView<'a>) -> Option<&'a DataPod> {
     if now.agreed.is_some() || now.is_following() {
         return now.master;
     }
-    let last = now.seen.status.last_master.as_ref()?;
-    now.seen
+    let last = now.observed.status.last_master.as_ref()?;
+    now.observed
         .data
         .iter()
         .filter(|pod| pod.facts.name == last.pod)
@@ -61,7 +61,7 @@ pub fn master_pod<'a>(now: &Situation<'a>) -> Option<&'a DataPod> {
 /// The pod that is master at this moment, for people and programs that read the status; nobody
 /// while it is gone, held for dead or being replaced.
 #[must_use]
-pub fn present_master<'a>(now: &Situation<'a>) -> Option<&'a DataPod> {
+pub fn present_master<'a>(now: &GroupView<'a>) -> Option<&'a DataPod> {
     let pod = master_pod(now).filter(|pod| !pod.facts.is_over())?;
     let holds = if now.has_majority() {
         !now.is_failing_over() && !now.master_is_down() && !says_otherwise(pod)
@@ -81,17 +81,17 @@ pub(crate) fn says_otherwise(pod: &DataPod) -> bool {
 
 /// Whether the master's pod has to leave the Service since its server was started anew. One that has made way in a planned move
 /// stays until its successor is named: its agent is about to pass clients on, and proxies that find no pod refuse them for a second.
-fn is_restarted(now: &Situation<'_>, master: &DataPod) -> bool {
+fn is_restarted(now: &GroupView<'_>, master: &DataPod) -> bool {
     let has_made_way = now.is_moving_master() && master.facts.role.as_deref() == Some(ROLE_MASTER);
     says_otherwise(master) && !has_made_way
 }
 
 /// Whether the replicas Service has to select the master, because it would have no endpoint otherwise.
-pub(crate) fn reads_from_master(now: &Situation<'_>) -> bool {
+pub(crate) fn reads_from_master(now: &GroupView<'_>) -> bool {
     let serves = |role| {
-        let mut pods = now.seen.data.iter().map(|pod| &pod.facts);
+        let mut pods = now.observed.data.iter().map(|pod| &pod.facts);
         // The master of a group of one pod serves while it terminates.
-        let may_terminate = role == ROLE_MASTER && now.wanted.pods.one_pod.is_some();
+        let may_terminate = role == ROLE_MASTER && now.desired.pods.one_pod.is_some();
         pods.any(|it| {
             it.role.as_deref() == Some(role) && it.ready && (may_terminate || !it.terminating)
         })
@@ -100,13 +100,13 @@ pub(crate) fn reads_from_master(now: &Situation<'_>) -> bool {
 }
 
 /// Whether the Dukes' Services have to ignore readiness: no Duke passes its probe, although one could answer clients.
-pub(crate) fn publishes_unready_dukes(now: &Situation<'_>) -> bool {
+pub(crate) fn publishes_unready_dukes(now: &GroupView<'_>) -> bool {
     let is_selected = |pod: &DukePod| !pod.facts.terminating && role_of_duke(now, pod) == ROLE_DUKE;
     // The Dukes of a new group are about to pass their first probe.
-    let is_new = now.seen.status.phase == Some(Phase::Pending);
+    let is_new = now.observed.status.phase == Some(Phase::Pending);
     !is_new
         && !now
-            .seen
+            .observed
             .dukes
             .iter()
             .any(|pod| is_selected(pod) && pod.facts.ready)
@@ -115,7 +115,7 @@ pub(crate) fn publishes_unready_dukes(now: &Situation<'_>) -> bool {
 
 /// Who is behind the Service `pipeline-<NAME>`.
 #[must_use]
-pub fn endpoints(now: &Situation<'_>) -> Endpoints {
+pub fn endpoints(now: &GroupView<'_>) -> Endpoints {
     // A server that was started anew at the master's address takes no writes and has no data yet.
     let master = master_pod(now)
         .filter(|pod| !is_restarted(now, pod) && is_passed_over(now, &pod.facts))
@@ -132,19 +132,22 @@ pub fn endpoints(now: &Situation<'_>) -> Endpoints {
         Some(listed)
     };
     let dukes = now
-        .seen
+        .observed
         .dukes
         .iter()
         .filter(|pod| !pod.facts.is_over() && role_of_duke(now, pod) == ROLE_DUKE)
         .filter_map(duke_endpoint);
     let dukes = if now.is_agent_in_use() {
-        let agent = now.seen.first_pod().and_then(|pod| endpoint(&pod.facts));
+        let agent = now
+            .observed
+            .first_pod()
+            .and_then(|pod| endpoint(&pod.facts));
         Vec::from_iter(agent.map(|it| Endpoint { ready: true, ..it }))
     } else {
         dukes.collect()
     };
     let exporters = now
-        .seen
+        .observed
         .data
         .iter()
         .filter(|pod| !pod.facts.is_over())
@@ -162,19 +165,19 @@ pub fn endpoints(now: &Situation<'_>) -> Endpoints {
 /// They follow the labels, of which a new master changes two. Between them the Service would lead to nobody, and for a second
 /// after it, since Kubernetes changes the slices of a Service no more often: who connects then would be refused. That holds
 /// for a pod that is being deleted, too: of two that are deleted at once one may hand over to the other.
-fn is_passed_over(now: &Situation<'_>, master: &PodFacts) -> bool {
+fn is_passed_over(now: &GroupView<'_>, master: &PodFacts) -> bool {
     let runs = master.is_living() && master.main == MainContainer::Running;
     let serves = master.ready || (runs && !requires_readiness(now));
-    serves && !master.is_over() && !master.is_among(&now.seen.selected)
+    serves && !master.is_over() && !master.is_among(&now.observed.selected)
 }
 
 /// Whether the live master Service skips an unready pod. The operator's slices follow it, also while the spec is invalid.
-fn requires_readiness(now: &Situation<'_>) -> bool {
+fn requires_readiness(now: &GroupView<'_>) -> bool {
     let id = ObjectId {
         kind: Kind::Service,
-        name: now.wanted.names.data(),
+        name: now.desired.names.data(),
     };
-    let service = now.seen.live.get(&id);
+    let service = now.observed.live.get(&id);
     let spec = service.and_then(|it| it.downcast::<Service>()?.spec.as_ref());
     spec.is_some_and(|it| it.publish_not_ready_addresses != Some(true))
 }
@@ -193,7 +196,7 @@ fn endpoint(facts: &PodFacts) -> Option<Endpoint> {
 
 /// The steps that make every pod's label say its role.
 #[must_use]
-pub fn label(now: &Situation<'_>) -> Vec<Step> {
+pub fn label(now: &GroupView<'_>) -> Vec<Step> {
     label_data(now)
         .into_iter()
         .chain(label_dukes(now))
@@ -201,10 +204,10 @@ pub fn label(now: &Situation<'_>) -> Vec<Step> {
 }
 
 /// Like [`label`], but takes the data pods out of their Services. Those that are being deleted leave by themselves.
-pub(crate) fn withhold(now: &Situation<'_>) -> Vec<Step> {
-    let pods = now.seen.data.iter().map(|pod| &pod.facts);
+pub(crate) fn withhold(now: &GroupView<'_>) -> Vec<Step> {
+    let pods = now.observed.data.iter().map(|pod| &pod.facts);
     // Without a status, the label is the only record that the group has had a master.
-    let is_record = |role: &str| role == ROLE_MASTER && now.seen.status.last_master.is_none();
+    let is_record = |role: &str| role == ROLE_MASTER && now.observed.status.last_master.is_none();
     let labelled =
         pods.filter(|it| it.is_living() && it.role.as_deref().is_some_and(|role| !is_record(role)));
     let data = labelled.map(|it| {
@@ -217,8 +220,8 @@ pub(crate) fn withhold(now: &Situation<'_>) -> Vec<Step> {
     data.chain(label_dukes(now)).collect()
 }
 
-fn label_dukes(now: &Situation<'_>) -> Vec<Step> {
-    let dukes = now.seen.dukes.iter().filter(|pod| !pod.facts.is_over());
+fn label_dukes(now: &GroupView<'_>) -> Vec<Step> {
+    let dukes = now.observed.dukes.iter().filter(|pod| !pod.facts.is_over());
     dukes
         .map(|pod| (&pod.facts, role_of_duke(now, pod)))
         .filter(|(facts, role)| facts.role.as_deref() != Some(role))
@@ -227,7 +230,7 @@ fn label_dukes(now: &Situation<'_>) -> Vec<Step> {
 }
 
 /// A Duke on a dead node stays ready for most of a minute, in which each client that is led there waits in vain.
-fn role_of_duke(now: &Situation<'_>, pod: &DukePod) -> &'static str {
+fn role_of_duke(now: &GroupView<'_>, pod: &DukePod) -> &'static str {
     let is_it = |member: &SocketAddr| Some(member.ip()) == pod.facts.ip;
     let reports = now.remembering().map(|(_, report)| report);
     let missing = reports.filter(|report| report.lost_members.iter().any(is_it));
@@ -243,7 +246,7 @@ fn role_of_duke(now: &Situation<'_>, pod: &DukePod) -> &'static str {
 }
 
 /// The old master's label comes first, so that the Service of the master never leads to two.
-fn label_data(now: &Situation<'_>) -> Vec<Step> {
+fn label_data(now: &GroupView<'_>) -> Vec<Step> {
     if now.is_following() {
         return label_followers(now);
     }
@@ -252,7 +255,7 @@ fn label_data(now: &Situation<'_>) -> Vec<Step> {
     };
     let name = &master.facts.name;
     let mut steps: Vec<Step> = now
-        .seen
+        .observed
         .data
         .iter()
         .filter(|pod| !pod.facts.is_over() && pod.facts.uid != master.facts.uid)
@@ -279,13 +282,13 @@ fn label_data(now: &Situation<'_>) -> Vec<Step> {
 }
 
 /// Takes a restarted server out of the master Service, which ignores readiness, while the group has no master.
-fn unlabel_restarted(now: &Situation<'_>) -> Vec<Step> {
+fn unlabel_restarted(now: &GroupView<'_>) -> Vec<Step> {
     // Without a status, the label is the only record that the group has had a master.
     let pods = now
-        .seen
+        .observed
         .data
         .iter()
-        .filter(|_| now.seen.status.last_master.is_some());
+        .filter(|_| now.observed.status.last_master.is_some());
     pods.filter(|pod| {
         pod.facts.role.as_deref() == Some(ROLE_MASTER) && !pod.facts.ready && says_otherwise(pod)
     })
@@ -300,7 +303,7 @@ fn unlabel_restarted(now: &Situation<'_>) -> Vec<Step> {
 }
 
 /// A standby's pods serve reads once they have a copy. No Service selects a pod during a restore.
-fn label_followers(now: &Situation<'_>) -> Vec<Step> {
+fn label_followers(now: &GroupView<'_>) -> Vec<Step> {
     let is_standby = now.followed_task() == Some(Task::Link);
     let relabel = |pod: &DataPod| {
         let present = pod.facts.role.as_deref();
@@ -309,11 +312,11 @@ fn label_followers(now: &Situation<'_>) -> Vec<Step> {
         let why = format!("{} follows a source outside the group", pod.facts.name);
         (present != role && !pod.facts.is_over()).then(|| step(&pod.facts, role, why))
     };
-    now.seen.data.iter().filter_map(relabel).collect()
+    now.observed.data.iter().filter_map(relabel).collect()
 }
 
 /// The label of a pod that is not the master's; nothing if it stays as it is.
-fn role_beside_master(now: &Situation<'_>, pod: &DataPod) -> Option<&'static str> {
+fn role_beside_master(now: &GroupView<'_>, pod: &DataPod) -> Option<&'static str> {
     if now.keeps_up(pod) {
         return Some(ROLE_REPLICA);
     }
@@ -329,9 +332,9 @@ fn role_beside_master(now: &Situation<'_>, pod: &DataPod) -> Option<&'static str
 ///
 /// Its readiness tells late, or never. An agent takes up to twenty seconds, one behind a cut does not hear that its master was replaced,
 /// and the pods of a dead node stay ready for most of a minute.
-fn is_cut_off(now: &Situation<'_>, pod: &DataPod) -> bool {
+fn is_cut_off(now: &GroupView<'_>, pod: &DataPod) -> bool {
     let has_master = !now.master_is_down() && !now.is_failing_over();
-    let is_down = |node: &KnownNode| !node.up;
+    let is_down = |server: &KnownNode| !server.up;
     let is_lost = has_master && now.most_find(pod, is_down);
     match &pod.answer {
         Answer::Given(own) => is_lost || (now.says_in_sync(pod) && another_hears_more(now, own)),
@@ -344,7 +347,7 @@ fn is_cut_off(now: &Situation<'_>, pod: &DataPod) -> bool {
 }
 
 /// Whether another replica has heard the master well after this one: then that does not just stand still.
-fn another_hears_more(now: &Situation<'_>, own: &NodeReport) -> bool {
+fn another_hears_more(now: &GroupView<'_>, own: &NodeReport) -> bool {
     let others = now.others().filter(|other| now.keeps_up(other));
     let mut reports = others.filter_map(|other| other.answer.given());
     // Their seconds are whole ones.
@@ -352,8 +355,8 @@ fn another_hears_more(now: &Situation<'_>, own: &NodeReport) -> bool {
 }
 
 /// Whether a pod that the operator does not reach is a replica by its readiness and by the Dukes' word.
-fn is_back_unseen(now: &Situation<'_>, pod: &DataPod) -> bool {
-    let follows = |node: &KnownNode| node.up && node.role == ROLE_REPLICA;
+fn is_back_unseen(now: &GroupView<'_>, pod: &DataPod) -> bool {
+    let follows = |server: &KnownNode| server.up && server.role == ROLE_REPLICA;
     matches!(pod.answer, Answer::Missing(_)) && pod.facts.ready && now.most_find(pod, follows)
 }
 

@@ -25,13 +25,13 @@ use crate::{
         Verdict, condition,
     },
     controller::{
-        memory::{MasterState, lasted},
         observe::{DataPod, Observation},
         plan::{
-            input::view::{self, Situation, positive},
+            input::view::{self, GroupView, positive},
             pods::one_pod,
             step::{Action, ApiRequest, Cause, DukeCommand, ServerCommand, Step},
         },
+        state::{MasterState, lasted},
     },
     redis_client::{
         duke::{KnownNode, Seed},
@@ -68,16 +68,16 @@ pub enum Seeding {
 
 /// Decides whether the group needs a master from us, and takes the steps.
 #[must_use]
-pub fn seed(now: &Situation<'_>, state: &mut MasterState, order: &Order<'_>) -> Seeding {
+pub fn seed(now: &GroupView<'_>, state: &mut MasterState, order: &Order<'_>) -> Seeding {
     let has_to_choose = remember(now, state);
     let ordered = match order {
         Order::Seed(pod) => Some(*pod),
         Order::None | Order::Waiting(_) | Order::Answered(_) => None,
     };
     let refusal = refusal(now);
-    state.unfit_since = refusal.map(|_| state.unfit_since.unwrap_or(now.seen.at));
+    state.unfit_since = refusal.map(|_| state.unfit_since.unwrap_or(now.observed.at));
     if ordered.is_none() && !has_to_choose {
-        let has_lasted = lasted(state.unfit_since, now.seen.at);
+        let has_lasted = lasted(state.unfit_since, now.observed.at);
         return match refusal.filter(|_| choice::is_time_to_ask(now, has_lasted)) {
             Some(why) => Seeding::Undecided(with_order(choice::offer(now, why), order)),
             None => Seeding::NotNeeded,
@@ -88,7 +88,7 @@ pub fn seed(now: &Situation<'_>, state: &mut MasterState, order: &Order<'_>) -> 
         .filter(|(pod, _)| !pod.facts.terminating)
         .count();
     // Of the Dukes there are to be: those of before may be gone.
-    let majority = view::majority(now.wanted.dukes).min(now.majority());
+    let majority = view::majority(now.desired.dukes).min(now.majority());
     if answering < majority {
         return Seeding::Waiting(format!(
             "{answering} of the required {majority} Dukes respond"
@@ -134,9 +134,10 @@ pub fn seed(now: &Situation<'_>, state: &mut MasterState, order: &Order<'_>) -> 
 }
 
 /// Updates the timers and departures in `memory`, and returns whether the operator has to choose a master.
-pub(super) fn remember(now: &Situation<'_>, state: &mut MasterState) -> bool {
+pub(super) fn remember(now: &GroupView<'_>, state: &mut MasterState) -> bool {
     let has_to_choose = has_to_choose(now);
-    state.leaderless_since = has_to_choose.then(|| state.leaderless_since.unwrap_or(now.seen.at));
+    state.leaderless_since =
+        has_to_choose.then(|| state.leaderless_since.unwrap_or(now.observed.at));
     absence::note(now, state);
     record::note_departure(now, state);
     has_to_choose
@@ -154,10 +155,10 @@ fn with_order(why: String, order: &Order<'_>) -> String {
 /// record have vanished, when a master is missing.
 #[must_use]
 pub fn nodes_to_ask(
-    wanted: &crate::controller::plan::Requirements,
-    seen: &Observation,
+    desired: &crate::controller::plan::Requirements,
+    observed: &Observation,
 ) -> Vec<String> {
-    let now = Situation::of(wanted, seen);
+    let now = GroupView::of(desired, observed);
     if has_to_choose(&now) {
         absence::silent_nodes(&now)
     } else {
@@ -167,7 +168,7 @@ pub fn nodes_to_ask(
 
 /// Whether the group is without anybody who could make a master.
 #[must_use]
-pub fn is_needed(now: &Situation<'_>) -> bool {
+pub fn is_needed(now: &GroupView<'_>) -> bool {
     if now.is_dukeless() {
         // The agent keeps a master ready while it is too busy to reply.
         let is_busy = |pod: &DataPod| pod.facts.ready && pod.answer.given().is_none();
@@ -183,26 +184,26 @@ pub fn is_needed(now: &Situation<'_>) -> bool {
 }
 
 /// Whether enough Dukes have started to take over a master that served without them, and no former one can still act.
-fn has_new_dukes(now: &Situation<'_>) -> bool {
+fn has_new_dukes(now: &GroupView<'_>) -> bool {
     let new = now.answering().filter(|(pod, _)| !pod.facts.terminating);
-    now.wanted.dukes > 0
+    now.desired.dukes > 0
         && now.master_answers()
         && now.silent().next().is_none()
-        && new.count() >= view::majority(now.wanted.dukes)
+        && new.count() >= view::majority(now.desired.dukes)
 }
 
 /// Whether the Dukes cannot make a master, miss witnesses of which only disks can tell, or guard data that the spec gives up.
-fn has_to_choose(now: &Situation<'_>) -> bool {
+fn has_to_choose(now: &GroupView<'_>) -> bool {
     let may_overrule = || choice::rests_on_disks(now) || one_pod::accepts_loss(now);
     is_needed(now) || (refusal(now).is_some() && may_overrule())
 }
 
 /// Whether a seeding has made its master, and has reached no Duke: they would never take that one.
-pub(crate) fn is_half_seeded(now: &Situation<'_>) -> bool {
-    let status = &now.seen.status;
+pub(crate) fn is_half_seeded(now: &GroupView<'_>) -> bool {
+    let status = &now.observed.status;
     let last = status.last_master.as_ref();
     let address = last.and_then(|last| last.address.parse::<SocketAddr>().ok());
-    let chosen = address.and_then(|at| now.seen.data_at(at.ip())?.answer.given());
+    let chosen = address.and_then(|at| now.observed.data_at(at.ip())?.answer.given());
     let mut reports = now.answering();
     reports.all(|(_, report)| report.generation < positive(status.seed_generation))
         && chosen.is_some_and(|report| report.role == Role::Master)
@@ -211,7 +212,7 @@ pub(crate) fn is_half_seeded(now: &Situation<'_>) -> bool {
 
 /// Why a majority of Dukes that holds the master for lost makes nobody master, in their words: whoever
 /// is left may have less than a master that can come back.
-fn refusal<'s>(now: &Situation<'s>) -> Option<&'s str> {
+fn refusal<'s>(now: &GroupView<'s>) -> Option<&'s str> {
     // The Dukes have the last copy saved before they promote it.
     let is_saving = now
         .servers()
@@ -227,27 +228,31 @@ fn refusal<'s>(now: &Situation<'s>) -> Option<&'s str> {
 ///
 /// Where the master they know is at its old address they promote it again by themselves, as they
 /// do with any replica that still has a role.
-fn is_orphaned(now: &Situation<'_>) -> bool {
+fn is_orphaned(now: &GroupView<'_>) -> bool {
     let is_refused = refusal(now).is_some();
     let is_unfit = |report: &NodeReport| is_unfit_to_lead(report, is_refused);
     let blank = |pod: &DataPod| pod.answer.given().is_none_or(is_unfit);
-    let answers = |node: &&KnownNode| {
-        let pod = now.seen.data_at(node.address.ip());
+    let answers = |server: &&KnownNode| {
+        let pod = now.observed.data_at(server.address.ip());
         pod.is_some_and(|pod| pod.answer.given().is_some())
     };
     let anyone_lives = now.answering().any(|(_, report)| {
-        let mut unseen = report.nodes.iter().filter(|node| !answers(node));
+        let mut unseen = report.nodes.iter().filter(|server| !answers(server));
         report.memory && unseen.any(KnownNode::has_lineage)
     });
-    !now.seen.data.is_empty()
+    !now.observed.data.is_empty()
         && now.master.is_none()
         && now
-            .seen
+            .observed
             .data
             .iter()
             .filter(|pod| !pod.facts.is_over())
             .all(blank)
-        && now.seen.data.iter().any(|pod| pod.answer.given().is_some())
+        && now
+            .observed
+            .data
+            .iter()
+            .any(|pod| pod.answer.given().is_some())
         && !anyone_lives
 }
 
@@ -276,7 +281,7 @@ struct Chosen<'a> {
 
 impl Chosen<'_> {
     /// The order to become master, unless it is one. It holds only for what was chosen.
-    fn promotion(&self, now: &Situation<'_>, node: SocketAddr) -> Option<Action> {
+    fn promotion(&self, now: &GroupView<'_>, server: SocketAddr) -> Option<Action> {
         let report = self.pod.answer.given()?;
         if report.role == Role::Master {
             return None;
@@ -287,20 +292,20 @@ impl Chosen<'_> {
             offset: report.offset,
             may_be_linked: self.by_order || absence::has_dead_link(now, report),
         };
-        Some(Action::Server(node, ServerCommand::Promote { expected }))
+        Some(Action::Server(server, ServerCommand::Promote { expected }))
     }
 }
 
 /// Record, promote, tell, seed: in this order, so that a crash anywhere leaves something that the
 /// next pass can go on from.
 fn steps(
-    now: &Situation<'_>,
+    now: &GroupView<'_>,
     membership: &Membership,
     chosen: &Chosen<'_>,
     state: &mut MasterState,
 ) -> Vec<Step> {
     let (Some(node), Some(resource_version)) =
-        (chosen.pod.address(), now.seen.resource_version.clone())
+        (chosen.pod.address(), now.observed.resource_version.clone())
     else {
         return Vec::new();
     };
@@ -349,7 +354,7 @@ fn steps(
     state.seeding = Some((seed.generation, membership.members.clone()));
     let mut told = membership.clone();
     told.nodes.insert(node);
-    steps.extend(told.node_list_steps(now));
+    steps.extend(told.server_list_steps(now));
     for (pod, _) in now.answering().filter(|(pod, _)| !pod.facts.terminating) {
         if let Some(duke) = pod.address().filter(|_| !membership.members.is_empty()) {
             let why = format!("bootstrapping {} with {name} as master", pod.facts.name);
@@ -369,31 +374,31 @@ fn steps(
 }
 
 /// A seeding of this very node that was recorded and then interrupted before anyone else's.
-fn begun(now: &Situation<'_>, chosen: &DataPod, node: SocketAddr) -> Option<Seed> {
-    let status = &now.seen.status;
+fn begun(now: &GroupView<'_>, chosen: &DataPod, server: SocketAddr) -> Option<Seed> {
+    let status = &now.observed.status;
     let generation = positive(status.seed_generation);
     let epoch = positive(status.epoch);
     let same = status
         .last_master
         .as_ref()
-        .is_some_and(|last| last.pod == chosen.facts.name && last.address == node.to_string());
+        .is_some_and(|last| last.pod == chosen.facts.name && last.address == server.to_string());
     let superseded = now.answering().any(|(_, report)| {
         let known = (report.generation, report.current_epoch);
         report.generation > generation
-            || (report.memory && known == (generation, epoch) && report.master != Some(node))
+            || (report.memory && known == (generation, epoch) && report.master != Some(server))
             || report.current_epoch > epoch
     });
     let is_begun = is_marked(now) && same && generation > 0 && epoch > 0 && !superseded;
     is_begun.then_some(Seed {
         generation,
-        master: node,
+        master: server,
         epoch,
     })
 }
 
 /// Whether the status says that a seeding has begun and is not over.
-fn is_marked(now: &Situation<'_>) -> bool {
-    now.seen.status.conditions.iter().any(|known| {
+fn is_marked(now: &GroupView<'_>) -> bool {
+    now.observed.status.conditions.iter().any(|known| {
         known.type_ == ConditionType::MasterAvailable.as_str()
             && known.reason == Reason::Seeding.as_str()
     })
@@ -401,9 +406,9 @@ fn is_marked(now: &Situation<'_>) -> bool {
 
 /// The status that begins a seeding. Who was chosen is of record from now on: it may be master the
 /// moment after.
-fn recorded(now: &Situation<'_>, chosen: &Chosen<'_>, seed: &Seed) -> PipelineStatus {
+fn recorded(now: &GroupView<'_>, chosen: &Chosen<'_>, seed: &Seed) -> PipelineStatus {
     let name = &chosen.pod.facts.name;
-    let mut status = now.seen.status.clone();
+    let mut status = now.observed.status.clone();
     status.seed_generation = i64::try_from(seed.generation).ok();
     status.epoch = i64::try_from(seed.epoch).ok();
     let master = LastMaster {
@@ -418,16 +423,16 @@ fn recorded(now: &Situation<'_>, chosen: &Chosen<'_>, seed: &Seed) -> PipelineSt
             to: name.clone(),
             kind: FailoverKind::Seeding,
             cause: chosen.why.to_owned(),
-            time: Time(now.seen.time),
+            time: Time(now.observed.time),
             evidence: None,
             timings: None,
             discarded_bytes: None,
         });
     }
     status.last_master = Some(master);
-    if let Some(node) = record::node(now, chosen.pod, true) {
-        status.data_nodes.retain(|known| known.pod != node.pod);
-        status.data_nodes.push(node);
+    if let Some(server) = record::server(now, chosen.pod, true) {
+        status.data_nodes.retain(|known| known.pod != server.pod);
+        status.data_nodes.push(server);
         status
             .data_nodes
             .sort_by(|one, other| one.pod.cmp(&other.pod));
@@ -452,8 +457,8 @@ fn recorded(now: &Situation<'_>, chosen: &Chosen<'_>, seed: &Seed) -> PipelineSt
     condition::merge(
         &mut status.conditions,
         &verdicts,
-        now.seen.spec_generation,
-        now.seen.time,
+        now.observed.spec_generation,
+        now.observed.time,
     );
     status
 }

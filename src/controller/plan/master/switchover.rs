@@ -16,9 +16,8 @@ use super::manual_failover;
 use crate::{
     api::label,
     controller::{
-        memory::{MasterState, Memory, Outcomes, SwitchoverOrder, lasted},
         plan::{
-            input::view::Situation,
+            input::view::GroupView,
             pods::{
                 disruption::may_take_over,
                 roll::{
@@ -28,6 +27,7 @@ use crate::{
             },
             step::{Action, ApiRequest, Step, answer::OrderAnswer},
         },
+        state::{MasterState, Outcomes, ReconcileState, SwitchoverOrder, lasted},
     },
 };
 
@@ -53,21 +53,21 @@ pub enum Switchover {
 impl Switchover {
     /// The pod that is ordered to be master, until the order is answered.
     #[must_use]
-    pub fn target(&self, now: &Situation<'_>) -> Option<String> {
+    pub fn target(&self, now: &GroupView<'_>) -> Option<String> {
         match self {
             Self::None | Self::Answered(_) => None,
             Self::Step(_) | Self::Waiting(_) => {
-                Some(now.seen.switchover.as_ref()?.trim().to_owned())
+                Some(now.observed.switchover.as_ref()?.trim().to_owned())
             }
         }
     }
 
     /// Whether the rolling update's next step has to wait for the request.
-    pub(crate) fn holds(&self, roll: &Roll, memory: &Memory) -> bool {
+    pub(crate) fn holds(&self, roll: &Roll, state: &ReconcileState) -> bool {
         let Roll::Step(Step { action, .. }) = roll else {
             return false;
         };
-        let has_asked = memory
+        let has_asked = state
             .master
             .switchover
             .as_ref()
@@ -92,14 +92,14 @@ impl Switchover {
 
 /// Reads the order of this moment.
 #[must_use]
-pub fn read(now: &Situation<'_>, state: &mut MasterState, outcomes: &Outcomes) -> Switchover {
-    let Some(order) = now.seen.switchover.as_deref() else {
+pub fn read(now: &GroupView<'_>, state: &mut MasterState, outcomes: &Outcomes) -> Switchover {
+    let Some(order) = now.observed.switchover.as_deref() else {
         state.switchover = None;
         return Switchover::None;
     };
     let known = state.switchover.take();
     let known = known.filter(|known| known.order == order);
-    let mut known = known.unwrap_or_else(|| SwitchoverOrder::new(order, now.seen.at));
+    let mut known = known.unwrap_or_else(|| SwitchoverOrder::new(order, now.observed.at));
     let decided = decide(now, outcomes, &mut known);
     let why = match &decided {
         Switchover::None | Switchover::Answered(_) => None,
@@ -108,7 +108,7 @@ pub fn read(now: &Situation<'_>, state: &mut MasterState, outcomes: &Outcomes) -
             Some(why.as_str()).filter(|_| !is_followed(now, outcomes, &known))
         }
     };
-    let is_late = lasted(Some(known.since), now.seen.at) >= PATIENCE;
+    let is_late = lasted(Some(known.since), now.observed.at) >= PATIENCE;
     if let Some(why) = why.filter(|_| is_late) {
         let why = known.refusal.as_deref().unwrap_or(why);
         return Switchover::Answered(refusal(order, why));
@@ -120,17 +120,17 @@ pub fn read(now: &Situation<'_>, state: &mut MasterState, outcomes: &Outcomes) -
 }
 
 /// Whether the Dukes are at it: who is told then that nothing came of it may be told wrongly.
-fn is_followed(now: &Situation<'_>, outcomes: &Outcomes, known: &SwitchoverOrder) -> bool {
-    let asked = lasted(outcomes.failover_asked, now.seen.at);
+fn is_followed(now: &GroupView<'_>, outcomes: &Outcomes, known: &SwitchoverOrder) -> bool {
+    let asked = lasted(outcomes.failover_asked, now.observed.at);
     let has_begun = known.asked && known.refusal.is_none() && asked < FAILOVER_PAUSE;
     has_begun || now.is_failing_over()
 }
 
-fn decide(now: &Situation<'_>, outcomes: &Outcomes, known: &mut SwitchoverOrder) -> Switchover {
+fn decide(now: &GroupView<'_>, outcomes: &Outcomes, known: &mut SwitchoverOrder) -> Switchover {
     let name = known.order.trim();
-    let ordinal = now.wanted.names.ordinal(name);
-    if ordinal.is_none_or(|ordinal| ordinal >= now.wanted.data) {
-        let example = now.wanted.names.pod(0);
+    let ordinal = now.desired.names.ordinal(name);
+    if ordinal.is_none_or(|ordinal| ordinal >= now.desired.data) {
+        let example = now.desired.names.pod(0);
         let why = format!("it is not a data pod of this Pipeline; use a name such as {example}");
         return Switchover::Answered(refusal(&known.order, &why));
     }
@@ -141,7 +141,7 @@ fn decide(now: &Situation<'_>, outcomes: &Outcomes, known: &mut SwitchoverOrder)
         return request(now, failed, None, outcomes, &why)
             .map_or_else(Switchover::Waiting, Switchover::Step);
     }
-    let pod = now.seen.data.iter().find(|pod| pod.facts.name == name);
+    let pod = now.observed.data.iter().find(|pod| pod.facts.name == name);
     let (Some(pod), Some(master)) = (pod, now.master) else {
         return Switchover::Waiting(match now.master {
             Some(_) => format!("{name} does not exist"),

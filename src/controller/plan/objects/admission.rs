@@ -8,11 +8,10 @@ use k8s_openapi::api::apps::v1::StatefulSet;
 use super::template;
 use crate::{
     controller::{
-        memory::PodsState,
         plan::{
             input::{
                 mode::{Change, workloads},
-                view::Situation,
+                view::GroupView,
             },
             master::membership,
             pods::{
@@ -21,6 +20,7 @@ use crate::{
             },
             step::Step,
         },
+        state::PodsState,
     },
     kubernetes::{
         admission::{Obstacle, Trial},
@@ -40,7 +40,7 @@ pub(crate) struct Holds {
 impl Holds {
     /// Puts the live template back into each workload whose new pods would be rejected.
     pub(super) fn plan(
-        now: &Situation<'_>,
+        now: &GroupView<'_>,
         rendered: &mut [Object],
         pods_state: &mut PodsState,
     ) -> Self {
@@ -48,10 +48,10 @@ impl Holds {
         if now.is_fresh() || !now.may(Change::RollingUpdate) {
             return holds;
         }
-        let ids = workloads(&now.wanted.names);
+        let ids = workloads(&now.desired.names);
         let renews = progress::renews_templates(now);
         for object in rendered.iter_mut().filter(|it| ids.contains(&it.id())) {
-            let Some(live) = now.seen.live.get(&object.id()) else {
+            let Some(live) = now.observed.live.get(&object.id()) else {
                 continue;
             };
             let Some(trial) = trial(now, object, live, renews) else {
@@ -89,28 +89,28 @@ impl Holds {
 
 /// The trial for a workload whose template changes, and what the status calls its pods.
 fn trial(
-    now: &Situation<'_>,
-    wanted: &Object,
+    now: &GroupView<'_>,
+    desired: &Object,
     live: &Object,
     renews: bool,
 ) -> Option<(Trial, &'static str)> {
-    let text = template::changed(wanted, live, renews)?;
+    let text = template::changed(desired, live, renews)?;
     let key = hash::digest(text.as_bytes());
-    let mut wanted = wanted.clone();
-    wanted.meta_mut().uid.clone_from(&live.meta().uid);
-    if let Some(set) = wanted.downcast::<StatefulSet>() {
+    let mut desired = desired.clone();
+    desired.meta_mut().uid.clone_from(&live.meta().uid);
+    if let Some(set) = desired.downcast::<StatefulSet>() {
         return Some((successor::of_data(now, set, key)?, "the new data pods"));
     }
-    let has_state = now.wanted.dukes > 0 && !membership::may_replace_all(now);
-    let dukes = wanted.as_deployment().filter(|_| has_state)?;
+    let has_state = now.desired.dukes > 0 && !membership::may_replace_all(now);
+    let dukes = desired.as_deployment().filter(|_| has_state)?;
     Some((successor::of_dukes(now, dukes, key)?, "the new Dukes"))
 }
 
 /// Whether the template is written despite a quota, because it may free the quota or repair a pod. The rolling update
 /// still checks the successor of each healthy pod.
-fn is_left_to_rolling_update(now: &Situation<'_>, hold: &Hold) -> bool {
-    let mut pods = now.seen.data.iter().map(|pod| &pod.facts);
+fn is_left_to_rolling_update(now: &GroupView<'_>, hold: &Hold) -> bool {
+    let mut pods = now.observed.data.iter().map(|pod| &pod.facts);
     let is_broken =
-        pods.any(|it| !it.ready && it.trouble.is_some()) || !now.seen.warnings.is_empty();
+        pods.any(|it| !it.ready && it.trouble.is_some()) || !now.observed.warnings.is_empty();
     matches!(hold.obstacle, Some(Obstacle::Quota { grows, .. }) if !grows || is_broken)
 }

@@ -12,7 +12,7 @@ use crate::{
     certificate::{self, Fault, Purpose},
     controller::plan::{
         config::{hostnames::delay::delayed, settings::encryption},
-        input::{mode::Change, view::Situation},
+        input::{mode::Change, view::GroupView},
         step::{Action, DukeCommand, Step},
     },
     kubernetes::kind::{Kind, ObjectId},
@@ -26,7 +26,7 @@ use crate::{
 type Shortcoming = (Reason, String);
 
 /// The external Services that must not be created yet, because a server accepts clients without a password.
-pub(crate) fn withheld(now: &Situation<'_>) -> Vec<ObjectId> {
+pub(crate) fn withheld(now: &GroupView<'_>) -> Vec<ObjectId> {
     if is_passwordless(now) {
         missing_services(now)
     } else {
@@ -34,26 +34,31 @@ pub(crate) fn withheld(now: &Situation<'_>) -> Vec<ObjectId> {
     }
 }
 
-fn is_passwordless(now: &Situation<'_>) -> bool {
-    let wanted = now.wanted.credentials.clients.as_ref();
-    let mut servers = now.seen.data.iter().filter_map(|pod| pod.answer.given());
-    wanted.is_some_and(|it| it.access == ClientAccess::Open)
+fn is_passwordless(now: &GroupView<'_>) -> bool {
+    let desired = now.desired.credentials.clients.as_ref();
+    let mut servers = now
+        .observed
+        .data
+        .iter()
+        .filter_map(|pod| pod.answer.given());
+    desired.is_some_and(|it| it.access == ClientAccess::Open)
         || servers.any(|server| {
             let logins = server.logins.as_ref();
             logins.is_none_or(|it| it.clients == ClientAccess::Open)
         })
 }
 
-fn missing_services(now: &Situation<'_>) -> Vec<ObjectId> {
-    let ids = now.wanted.discovery.external.iter().map(|name| ObjectId {
+fn missing_services(now: &GroupView<'_>) -> Vec<ObjectId> {
+    let ids = now.desired.discovery.external.iter().map(|name| ObjectId {
         kind: Kind::Service,
         name: name.clone(),
     });
-    ids.filter(|id| !now.seen.live.contains_key(id)).collect()
+    ids.filter(|id| !now.observed.live.contains_key(id))
+        .collect()
 }
 
 /// Updates the Dukes that have an external port. These steps precede the membership list, which makes a new Duke ready.
-pub(crate) fn steps(now: &Situation<'_>) -> Vec<Step> {
+pub(crate) fn steps(now: &GroupView<'_>) -> Vec<Step> {
     let addresses = addresses(now);
     let outdated = now.answering().filter(|(_, report)| {
         let known = report.external.as_ref();
@@ -72,10 +77,10 @@ pub(crate) fn steps(now: &Situation<'_>) -> Vec<Step> {
     steps.collect()
 }
 
-fn addresses(now: &Situation<'_>) -> BTreeMap<SocketAddr, ExternalAddress> {
+fn addresses(now: &GroupView<'_>) -> BTreeMap<SocketAddr, ExternalAddress> {
     let entry = |endpoint: ExternalEndpoint| {
         let name = endpoint.pod?;
-        let mut pods = now.seen.data.iter();
+        let mut pods = now.observed.data.iter();
         let pod = pods.find(|pod| pod.facts.name == name && !pod.facts.is_over())?;
         let address = ExternalAddress {
             host: endpoint.host,
@@ -91,8 +96,8 @@ fn addresses(now: &Situation<'_>) -> BTreeMap<SocketAddr, ExternalAddress> {
 }
 
 /// The condition `Exposed`, if the spec asks for external access.
-pub(crate) fn verdict(now: &Situation<'_>) -> Option<Verdict> {
-    if now.wanted.discovery.external.is_empty() {
+pub(crate) fn verdict(now: &GroupView<'_>) -> Option<Verdict> {
+    if now.desired.discovery.external.is_empty() {
         return None;
     }
     let endpoints = now.external_endpoints();
@@ -117,7 +122,7 @@ pub(crate) fn verdict(now: &Situation<'_>) -> Option<Verdict> {
     })
 }
 
-fn of_services(now: &Situation<'_>, endpoints: &[ExternalEndpoint]) -> Option<Shortcoming> {
+fn of_services(now: &GroupView<'_>, endpoints: &[ExternalEndpoint]) -> Option<Shortcoming> {
     if let Some(id) = missing_services(now).first() {
         let message = if is_passwordless(now) {
             format!("{id} is created once all servers require a password; see CredentialsApplied")
@@ -126,18 +131,18 @@ fn of_services(now: &Situation<'_>, endpoints: &[ExternalEndpoint]) -> Option<Sh
         };
         return Some((Reason::NotYet, message));
     }
-    let mut wanted = now.wanted.discovery.external.iter();
-    let name = wanted.find(|name| endpoints.iter().all(|it| it.service != **name))?;
+    let mut desired = now.desired.discovery.external.iter();
+    let name = desired.find(|name| endpoints.iter().all(|it| it.service != **name))?;
     let mut message = lacks_address(name);
-    if now.wanted.shard.is_none() {
+    if now.desired.shard.is_none() {
         message += ", or use type NodePort if the cluster has no load balancer controller";
     }
     Some((Reason::AddressPending, message))
 }
 
 /// A shard's servers do not redirect clients to the external addresses yet.
-fn of_shard(now: &Situation<'_>, endpoints: &[ExternalEndpoint]) -> Option<Shortcoming> {
-    now.wanted.shard.as_ref()?;
+fn of_shard(now: &GroupView<'_>, endpoints: &[ExternalEndpoint]) -> Option<Shortcoming> {
+    now.desired.shard.as_ref()?;
     if now.servers().next().is_none() {
         return Some((Reason::NotYet, "no server is running".to_owned()));
     }
@@ -155,9 +160,9 @@ fn of_shard(now: &Situation<'_>, endpoints: &[ExternalEndpoint]) -> Option<Short
     Some((Reason::NotYet, message))
 }
 
-fn of_certificate(now: &Situation<'_>, endpoints: &[ExternalEndpoint]) -> Option<Shortcoming> {
+fn of_certificate(now: &GroupView<'_>, endpoints: &[ExternalEndpoint]) -> Option<Shortcoming> {
     let wish = now
-        .wanted
+        .desired
         .config
         .encryption
         .as_ref()
@@ -168,7 +173,7 @@ fn of_certificate(now: &Situation<'_>, endpoints: &[ExternalEndpoint]) -> Option
         let purpose = Purpose {
             names: std::slice::from_ref(host),
             is_shown: false,
-            at: now.seen.time,
+            at: now.observed.time,
         };
         let checked = certificate::check(certificate, authorities, &purpose);
         matches!(checked, Err(Fault::OtherName(_)))
@@ -189,9 +194,9 @@ fn of_certificate(now: &Situation<'_>, endpoints: &[ExternalEndpoint]) -> Option
     is_pending.then(|| (Reason::NotYet, message.to_owned()))
 }
 
-fn of_dukes(now: &Situation<'_>) -> Option<Shortcoming> {
-    let service = Target::Sentinel.service(&now.wanted.names);
-    let is_pending = now.wanted.discovery.external.contains(&service)
+fn of_dukes(now: &GroupView<'_>) -> Option<Shortcoming> {
+    let service = Target::Sentinel.service(&now.desired.names);
+    let is_pending = now.desired.discovery.external.contains(&service)
         && now.answering().any(|(_, report)| report.external.is_none());
     let message = "the Dukes open their external port in a rolling update; see Updated";
     is_pending.then(|| (Reason::RestartPending, message.to_owned()))

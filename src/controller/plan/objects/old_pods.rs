@@ -7,11 +7,11 @@ use std::time::Duration;
 
 use crate::{
     controller::{
-        memory::{ObjectsState, lasted},
         plan::input::{
             mode::{Change, workloads},
-            view::Situation,
+            view::GroupView,
         },
+        state::{ObjectsState, lasted},
     },
     kubernetes::kind::ObjectId,
 };
@@ -22,28 +22,28 @@ const COLLECTION: Duration = Duration::from_secs(10);
 const TERMINATION: Duration = Duration::from_mins(2);
 
 /// The workloads whose creation has to wait.
-pub(super) fn withheld(now: &Situation<'_>, state: &ObjectsState) -> Vec<ObjectId> {
+pub(super) fn withheld(now: &GroupView<'_>, state: &ObjectsState) -> Vec<ObjectId> {
     let is_missing =
-        |id: &ObjectId| !now.seen.live.contains_key(id) && !now.seen.lost.contains_key(id);
+        |id: &ObjectId| !now.observed.live.contains_key(id) && !now.observed.lost.contains_key(id);
     if !is_awaited(now, state) {
         return Vec::new();
     }
-    let all = workloads(&now.wanted.names).into_iter();
+    let all = workloads(&now.desired.names).into_iter();
     all.filter(is_missing).collect()
 }
 
-fn is_awaited(now: &Situation<'_>, state: &ObjectsState) -> bool {
+fn is_awaited(now: &GroupView<'_>, state: &ObjectsState) -> bool {
     // Once the pods are gone, a paused group gets no StatefulSet, and a shrinking group leaves out
     // volumes that may have the only copy.
-    let may_wait = now.may(Change::Workloads) && now.holders_end() <= now.wanted.data;
-    let waited = lasted(state.old_pods_since, now.seen.at);
+    let may_wait = now.may(Change::Workloads) && now.holders_end() <= now.desired.data;
+    let waited = lasted(state.old_pods_since, now.observed.at);
     may_wait
-        && now.seen.old_pods.iter().any(|(_, pod)| {
+        && now.observed.old_pods.iter().any(|(_, pod)| {
             let limit = if pod.terminating {
                 TERMINATION
             } else {
                 COLLECTION
             };
-            waited < limit && !pod.is_overdue(now.seen.time)
+            waited < limit && !pod.is_overdue(now.observed.time)
         })
 }

@@ -18,15 +18,15 @@ use crate::{
 };
 
 /// The steps that follow the write of one of the operator's slices.
-pub(super) fn steps(wanted: &Object, seen: &Observation) -> Vec<Step> {
-    let Some(ours) = emptied(wanted, seen) else {
+pub(super) fn steps(desired: &Object, observed: &Observation) -> Vec<Step> {
+    let Some(ours) = emptied(desired, observed) else {
         return Vec::new();
     };
     let is_due = |slice: &EndpointSlice| {
         let refreshed = slice.annotations().get(REFRESHED_AFTER);
         !is_empty(ours) || refreshed != ours.metadata.resource_version.as_ref()
     };
-    let slices = seen.master_slices.iter();
+    let slices = observed.master_slices.iter();
     slices
         .filter(|slice| !is_empty(slice) && is_due(slice))
         .map(|slice| {
@@ -38,9 +38,9 @@ pub(super) fn steps(wanted: &Object, seen: &Observation) -> Vec<Step> {
 }
 
 /// The live slice, if it has listed a master and should list none now.
-fn emptied<'a>(wanted: &Object, seen: &'a Observation) -> Option<&'a EndpointSlice> {
-    let slice: &EndpointSlice = wanted.downcast()?;
-    let live: &EndpointSlice = seen.live.get(&wanted.id())?.downcast()?;
+fn emptied<'a>(desired: &Object, observed: &'a Observation) -> Option<&'a EndpointSlice> {
+    let slice: &EndpointSlice = desired.downcast()?;
+    let live: &EndpointSlice = observed.live.get(&desired.id())?.downcast()?;
     let was_used = !is_empty(live) || live.metadata.generation != Some(1);
     (has_master_port(slice) && is_empty(slice) && was_used).then_some(live)
 }

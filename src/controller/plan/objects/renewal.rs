@@ -15,14 +15,14 @@ use super::{Changes, mounts};
 use crate::{
     api::mover::Task,
     controller::{
-        memory::ObjectsState,
         observe::{DataPod, PodFacts},
         plan::{
             config::{rotation, settings::encryption},
-            input::view::Situation,
+            input::view::GroupView,
             master::follow::standby,
             step::{Action, ApiRequest, Step},
         },
+        state::ObjectsState,
     },
     kubernetes::kind::{Kind, Object},
     render::{
@@ -41,8 +41,8 @@ const UNASKED: SignedDuration = SignedDuration::from_mins(2);
 
 /// The requests that are due; `changes` are the writes of this very plan.
 #[must_use]
-pub fn steps(now: &Situation<'_>, changes: &Changes, state: &mut ObjectsState) -> Vec<Step> {
-    let time = now.seen.time;
+pub fn steps(now: &GroupView<'_>, changes: &Changes, state: &mut ObjectsState) -> Vec<Step> {
+    let time = now.observed.time;
     let behind: BTreeSet<&str> = rotation::with_former_files(now)
         .chain(encryption::with_former_files(now))
         .chain(with_former_gate(now))
@@ -73,9 +73,9 @@ pub fn steps(now: &Situation<'_>, changes: &Changes, state: &mut ObjectsState) -
             asked < since || (is_repeated && time.duration_since(asked) >= AGAIN)
         })
     };
-    let data = now.seen.data.iter().map(|pod| &pod.facts);
-    let dukes = now.seen.dukes.iter().map(|pod| &pod.facts);
-    let movers = now.seen.movers.iter().map(|pod| &pod.facts);
+    let data = now.observed.data.iter().map(|pod| &pod.facts);
+    let dukes = now.observed.dukes.iter().map(|pod| &pod.facts);
+    let movers = now.observed.movers.iter().map(|pod| &pod.facts);
     let living = data
         .chain(dukes)
         .chain(movers)
@@ -86,71 +86,72 @@ pub fn steps(now: &Situation<'_>, changes: &Changes, state: &mut ObjectsState) -
         .collect()
 }
 
-fn rewrites_a_mounted_secret(now: &Situation<'_>, changes: &Changes) -> bool {
-    let mounted = mounts(&now.wanted.names, Kind::StatefulSet);
+fn rewrites_a_mounted_secret(now: &GroupView<'_>, changes: &Changes) -> bool {
+    let mounted = mounts(&now.desired.names, Kind::StatefulSet);
     let written = changes.others.iter().filter_map(|it| it.action.object());
     written
         .filter(|it| mounted.contains(&it.id()))
-        .any(|wanted| {
+        .any(|desired| {
             let live = now
-                .seen
+                .observed
                 .live
-                .get(&wanted.id())
+                .get(&desired.id())
                 .and_then(Object::downcast::<Secret>);
-            let secrets = wanted.downcast::<Secret>().zip(live);
-            secrets.is_some_and(|(wanted, live)| wanted.data != live.data)
+            let secrets = desired.downcast::<Secret>().zip(live);
+            secrets.is_some_and(|(desired, live)| desired.data != live.data)
         })
 }
 
 /// A standby's link reads its ConfigMap while it runs.
-fn rewrites_link_config(now: &Situation<'_>, changes: &Changes) -> bool {
-    now.seen.mover(Task::Link).is_some() && changes.differs(&standby::config_id(now).to_string())
+fn rewrites_link_config(now: &GroupView<'_>, changes: &Changes) -> bool {
+    now.observed.mover(Task::Link).is_some()
+        && changes.differs(&standby::config_id(now).to_string())
 }
 
-fn changes_gate_mode(now: &Situation<'_>, changes: &Changes) -> bool {
+fn changes_gate_mode(now: &GroupView<'_>, changes: &Changes) -> bool {
     let written = changes.others.iter().filter_map(|it| it.action.object());
     let mut files = written
-        .filter(|it| it.id().name == now.wanted.names.data())
+        .filter(|it| it.id().name == now.desired.names.data())
         .filter_map(Object::downcast);
     // New pods mount the current file.
-    !now.seen.data.is_empty()
+    !now.observed.data.is_empty()
         && files.any(|it| render::gate::read(it).map(|file| file.mode) != now.gate_mode())
 }
 
 /// The data pods whose gate is in another mode than the ConfigMap has.
-fn with_former_gate<'a>(now: &Situation<'a>) -> Vec<&'a str> {
+fn with_former_gate<'a>(now: &GroupView<'a>) -> Vec<&'a str> {
     let is_behind = |pod: &&DataPod| {
         now.gate_of(pod)
             .is_some_and(|it| it.mode != now.gate_mode())
     };
-    let behind = now.seen.data.iter().filter(is_behind);
+    let behind = now.observed.data.iter().filter(is_behind);
     behind.map(|pod| pod.facts.name.as_str()).collect()
 }
 
 /// The only pod, while the operator waits for its agent to read the stage.
-fn with_former_stage<'a>(now: &Situation<'a>) -> Option<&'a str> {
-    let stage = now.seen.one_pod_stage(&now.wanted.names)?;
-    let is_behind = stage != Stage::InUse && now.seen.one_pod.confirmed != Some(stage);
-    let pod = now.seen.first_pod().filter(|_| is_behind)?;
+fn with_former_stage<'a>(now: &GroupView<'a>) -> Option<&'a str> {
+    let stage = now.observed.one_pod_stage(&now.desired.names)?;
+    let is_behind = stage != Stage::InUse && now.observed.one_pod.confirmed != Some(stage);
+    let pod = now.observed.first_pod().filter(|_| is_behind)?;
     Some(&pod.facts.name)
 }
 
 /// Whether the plan changes a key of a ConfigMap that agents watch.
-fn changes_key(now: &Situation<'_>, changes: &Changes, key: &str) -> bool {
+fn changes_key(now: &GroupView<'_>, changes: &Changes, key: &str) -> bool {
     let text = |it: &Object| it.downcast::<ConfigMap>()?.data.as_ref()?.get(key).cloned();
     let mut written = changes.others.iter().filter_map(|it| it.action.object());
-    written.any(|it| text(it) != now.seen.live.get(&it.id()).and_then(text))
+    written.any(|it| text(it) != now.observed.live.get(&it.id()).and_then(text))
 }
 
 /// A shard's server reads its announced address from its file when it restarts.
-fn changes_announcement(now: &Situation<'_>, changes: &Changes) -> bool {
+fn changes_announcement(now: &GroupView<'_>, changes: &Changes) -> bool {
     let lines = render::announcement::lines;
     let mut written = changes.others.iter().filter_map(|it| it.action.object());
     written.any(|it| {
-        let live = now.seen.live.get(&it.id());
+        let live = now.observed.live.get(&it.id());
         let live = live.and_then(Object::downcast::<ConfigMap>);
         let files = it.downcast::<ConfigMap>().zip(live);
-        files.is_some_and(|(wanted, live)| lines(wanted).ne(lines(live)))
+        files.is_some_and(|(desired, live)| lines(desired).ne(lines(live)))
     })
 }
 

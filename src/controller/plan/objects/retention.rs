@@ -7,13 +7,13 @@ use k8s_openapi::{api::core::v1::Secret, apimachinery::pkg::apis::meta::v1::Owne
 use kube::ResourceExt as _;
 
 use crate::{
-    api::label, controller::plan::input::view::Situation, kubernetes::kind::Object, render::hash,
+    api::label, controller::plan::input::view::GroupView, kubernetes::kind::Object, render::hash,
 };
 
 /// Adds the PVCs to the owners of those Secrets among the rendered objects.
-pub(crate) fn share_with_volumes(now: &Situation<'_>, rendered: &mut [Object]) {
-    let names = &now.wanted.names;
-    let claims = now.seen.claims.values().filter(|it| !it.leaving);
+pub(crate) fn share_with_volumes(now: &GroupView<'_>, rendered: &mut [Object]) {
+    let names = &now.desired.names;
+    let claims = now.observed.claims.values().filter(|it| !it.leaving);
     let owners: Vec<OwnerReference> = claims
         .filter(|it| it.volume.has_template_name)
         .map(|claim| OwnerReference {
@@ -28,7 +28,7 @@ pub(crate) fn share_with_volumes(now: &Situation<'_>, rendered: &mut [Object]) {
         return;
     }
     let mut kept = vec![names.users_secret(), names.auth_secret(), names.ca_secret()];
-    kept.extend(now.wanted.credentials.bindings.generated.keys().cloned());
+    kept.extend(now.desired.credentials.bindings.generated.keys().cloned());
     for object in rendered {
         let secret = object.downcast::<Secret>();
         if let Some(mut secret) = secret.filter(|it| kept.contains(&it.name_any())).cloned() {

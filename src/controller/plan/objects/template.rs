@@ -33,18 +33,18 @@ use crate::{
 /// Puts the templates that stay in force into the objects as they were drawn; says which kinds of
 /// objects have a newer one waiting.
 /// If an automatic update `renews` the templates, it only reports the kinds.
-pub fn keep(renews: bool, objects: &mut [Object], seen: &Observation) -> Vec<Kind> {
+pub fn keep(renews: bool, objects: &mut [Object], observed: &Observation) -> Vec<Kind> {
     let mut behind = Vec::new();
     for object in &mut *objects {
         let (Some(drawn), Some(asked)) = (template(object), made_for(object)) else {
             continue;
         };
-        let live = seen
+        let live = observed
             .live
             .get(&object.id())
             .filter(|live| match made_for(live) {
                 Some(then) => then == asked,
-                None => seen.status.observed_generation == seen.spec_generation,
+                None => observed.status.observed_generation == observed.spec_generation,
             })
             .filter(|live| has_pods(live));
         let rendered = value(drawn);
@@ -86,15 +86,15 @@ fn has_pods(live: &Object) -> bool {
 }
 
 /// The desired template as JSON, if it differs from the one that was last written.
-pub(super) fn changed<'a>(wanted: &'a Object, live: &Object, renews: bool) -> Option<&'a str> {
-    let (text, before) = annotation(wanted, TEMPLATE).zip(annotation(live, TEMPLATE))?;
-    (text != before && (renews || made_for(wanted) != made_for(live))).then_some(text)
+pub(super) fn changed<'a>(desired: &'a Object, live: &Object, renews: bool) -> Option<&'a str> {
+    let (text, before) = annotation(desired, TEMPLATE).zip(annotation(live, TEMPLATE))?;
+    (text != before && (renews || made_for(desired) != made_for(live))).then_some(text)
 }
 
 /// Gives a desired workload the live template back, and the hash of the spec behind it.
-pub(super) fn restore(wanted: &mut Object, live: &Object) {
+pub(super) fn restore(desired: &mut Object, live: &Object) {
     let (InForce::Rendered(kept) | InForce::Found(kept)) = in_force(live);
-    let annotations = wanted.meta_mut().annotations.get_or_insert_default();
+    let annotations = desired.meta_mut().annotations.get_or_insert_default();
     annotations.insert(
         MADE_FOR.to_owned(),
         made_for(live).unwrap_or_default().to_owned(),
@@ -103,7 +103,7 @@ pub(super) fn restore(wanted: &mut Object, live: &Object) {
     let grown = annotation(live, GROWN_MEMORY);
     annotations.extend(grown.map(|it| (GROWN_MEMORY.to_owned(), it.to_owned())));
     let text = value(&kept).to_string();
-    set(wanted, Some(kept), text);
+    set(desired, Some(kept), text);
 }
 
 /// The order to restart pods that an object's template follows, as it was written.

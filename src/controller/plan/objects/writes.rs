@@ -12,7 +12,6 @@ use super::{
 use crate::{
     api::label,
     controller::{
-        memory::{ObjectsState, Outcomes, PodsState},
         plan::{
             config::{
                 credentials::{client, secret::may_write},
@@ -21,11 +20,12 @@ use crate::{
             },
             input::{
                 mode::{Change, workloads},
-                view::Situation,
+                view::GroupView,
             },
             pods::{progress, storage},
             step::Step,
         },
+        state::{ObjectsState, Outcomes, PodsState},
     },
     kubernetes::kind::{Kind, Object, ObjectId},
 };
@@ -76,7 +76,7 @@ impl From<NoWrites> for Writes {
 
 impl Writes {
     pub(crate) fn plan(
-        now: &Situation<'_>,
+        now: &GroupView<'_>,
         mut rendered: Vec<Object>,
         sizing: &Sizing,
         hostnames: &Hostnames,
@@ -87,13 +87,13 @@ impl Writes {
         let successor = substitute_interim(now, &mut rendered);
         retention::share_with_volumes(now, &mut rendered);
         let renews = progress::renews_templates(now);
-        let behind = template::keep(renews, &mut rendered, now.seen);
+        let behind = template::keep(renews, &mut rendered, now.observed);
         let holds = Holds::plan(now, &mut rendered, pods_state);
         let is_live =
-            |it: &Object| now.seen.live.get(&it.id()).map(Object::hash) == Some(it.hash());
+            |it: &Object| now.observed.live.get(&it.id()).map(Object::hash) == Some(it.hash());
         let are_live = rendered.iter().all(is_live);
-        let mut changes = changes(rendered, now.seen, state, outcomes);
-        let surplus = surplus(&changes.wanted, now.wanted, now.seen);
+        let mut changes = changes(rendered, now.observed, state, outcomes);
+        let surplus = surplus(&changes.desired, now.desired, now.observed);
         let is_settled = are_live
             && !renews
             && successor.is_none()
@@ -102,14 +102,14 @@ impl Writes {
             && changes.others.is_empty()
             && surplus.is_empty()
             && outcomes.refusals.is_empty()
-            && !changes.wanted.iter().any(|id| has_open_drift(id, state));
+            && !changes.desired.iter().any(|id| has_open_drift(id, state));
         let troubles = troubles(&changes, state, outcomes);
         let held = unsafe_to_write(now, sizing, outcomes).into_iter();
         for id in held.chain(old_pods::withheld(now, state)) {
             changes.hold_back(&id);
         }
         let mut deferred = Vec::new();
-        for id in workloads(&now.wanted.names) {
+        for id in workloads(&now.desired.names) {
             if !may_write_workload(now, &id) && changes.differs(&id.to_string()) {
                 changes.hold_back(&id);
                 deferred.push(id.kind);
@@ -152,7 +152,7 @@ impl Writes {
     }
 
     /// The Dukes' Deployment, unless this plan gives it another pod template: its status would describe the old pods.
-    pub(crate) fn unchanged_deployment<'a>(&self, now: &Situation<'a>) -> Option<&'a Deployment> {
+    pub(crate) fn unchanged_deployment<'a>(&self, now: &GroupView<'a>) -> Option<&'a Deployment> {
         let made_for = |one: &Deployment| one.annotations().get(label::MADE_FOR).cloned();
         now.deployment().filter(|live| {
             let before = made_for(live);
@@ -160,19 +160,19 @@ impl Writes {
                 .written()
                 .filter_map(Object::as_deployment)
                 .filter(|it| it.metadata.name == live.metadata.name);
-            before.is_none() || written.all(|wanted| made_for(wanted) == before)
+            before.is_none() || written.all(|desired| made_for(desired) == before)
         })
     }
 }
 
-fn has_binding(now: &Situation<'_>, changes: &Changes, outcomes: &Outcomes) -> bool {
-    let binding = secret(now.wanted.names.binding_secret());
+fn has_binding(now: &GroupView<'_>, changes: &Changes, outcomes: &Outcomes) -> bool {
+    let binding = secret(now.desired.names.binding_secret());
     let is_created = changes.differs(&binding.to_string()) && !outcomes.is_foreign(&binding);
-    now.wanted.credentials.binding && (now.seen.live.contains_key(&binding) || is_created)
+    now.desired.credentials.binding && (now.observed.live.contains_key(&binding) || is_created)
 }
 
 /// Replaces the rendered StatefulSet by one with the live claim template if the two differ, and returns the rendered one.
-fn substitute_interim(now: &Situation<'_>, rendered: &mut [Object]) -> Option<StatefulSet> {
+fn substitute_interim(now: &GroupView<'_>, rendered: &mut [Object]) -> Option<StatefulSet> {
     rendered.iter_mut().find_map(|object| {
         let Object::StatefulSet(set) = object else {
             return None;
@@ -183,20 +183,20 @@ fn substitute_interim(now: &Situation<'_>, rendered: &mut [Object]) -> Option<St
 }
 
 /// Running pods get their workload back in any mode, because a storage change may just have deleted it.
-fn may_write_workload(now: &Situation<'_>, id: &ObjectId) -> bool {
-    let is_missing = !now.seen.live.contains_key(id) && !now.seen.data.is_empty();
+fn may_write_workload(now: &GroupView<'_>, id: &ObjectId) -> bool {
+    let is_missing = !now.observed.live.contains_key(id) && !now.observed.data.is_empty();
     now.may(Change::Workloads) || is_missing
 }
 
 /// The objects that would give pods foreign files, too little memory, or passwords that running servers do not accept.
-fn unsafe_to_write(now: &Situation<'_>, sizing: &Sizing, outcomes: &Outcomes) -> Vec<ObjectId> {
-    let names = &now.wanted.names;
+fn unsafe_to_write(now: &GroupView<'_>, sizing: &Sizing, outcomes: &Outcomes) -> Vec<ObjectId> {
+    let names = &now.desired.names;
     let is_unsafe = |id: &ObjectId| {
         let is_blocked = id.kind == Kind::StatefulSet && sizing.blocker.is_some();
         // The operator could not log in to the pods that an earlier Pipeline of this name has left.
         let is_inaccessible =
-            !now.wanted.credentials.passwords.is_known && now.seen.lost.contains_key(id);
-        (is_blocked && now.seen.live.contains_key(id))
+            !now.desired.credentials.passwords.is_known && now.observed.lost.contains_key(id);
+        (is_blocked && now.observed.live.contains_key(id))
             || foreign_mount(names, id.kind, outcomes).is_some()
             || is_inaccessible
     };

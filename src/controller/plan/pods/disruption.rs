@@ -19,7 +19,7 @@ use crate::{
         observe::{DataPod, Hindrance, MainContainer, one_pod::Host},
         plan::{
             config::config_file,
-            input::view::{Situation, current_revision},
+            input::view::{GroupView, current_revision},
             pods::shard,
             step::Removal,
         },
@@ -65,7 +65,7 @@ const INCOMPLETE: &str = "the group cannot tolerate losing a pod now; see the Pi
 ///
 /// # Errors
 /// Why it has to stay, as a sentence for the status.
-pub fn may_lose(now: &Situation<'_>, pod: &DataPod) -> Result<(), String> {
+pub fn may_lose(now: &GroupView<'_>, pod: &DataPod) -> Result<(), String> {
     if has_nothing(now, pod) {
         return Ok(());
     }
@@ -82,11 +82,11 @@ pub fn may_lose(now: &Situation<'_>, pod: &DataPod) -> Result<(), String> {
     let gets_none = is_newcomer(now, pod) || (is_empty(pod) && now.why_unreadable(pod).is_some());
     let has_no_copy = !pod.facts.ready && gets_none && !now.says_in_sync(pod);
     let is_no_copy = is_down(pod) || has_no_copy;
-    if is_no_copy && !is_master(now, pod) && now.wanted.data > 1 {
+    if is_no_copy && !is_master(now, pod) && now.desired.data > 1 {
         // Once it is back it takes over what the master has, as its successor does.
         return the_dukes_hold(now);
     }
-    if now.wanted.data == 1 && now.seen.data.len() == 1 {
+    if now.desired.data == 1 && now.observed.data.len() == 1 {
         return the_only_one_may_go(now, pod);
     }
     if is_master(now, pod) {
@@ -103,7 +103,7 @@ pub fn may_lose(now: &Situation<'_>, pod: &DataPod) -> Result<(), String> {
 ///
 /// Somebody who drains a node may take another pod at the same moment: the budget lets one of us wait. That is not
 /// asked where nobody else can take one: while the budget is closed, and while this pod is not ready, which uses it up.
-pub(crate) fn removal(now: &Situation<'_>, pod: &DataPod) -> Removal {
+pub(crate) fn removal(now: &GroupView<'_>, pod: &DataPod) -> Removal {
     if !is_alone(now) && pod.facts.ready && may_be_evicted(now).is_ok() {
         return Removal::Eviction;
     }
@@ -117,8 +117,8 @@ pub(crate) fn removal(now: &Situation<'_>, pod: &DataPod) -> Removal {
 ///
 /// # Errors
 /// Why it has to stay, as a sentence for the status.
-pub fn may_leave(now: &Situation<'_>, ordinal: u16) -> Result<(), String> {
-    let pod = now.seen.data.iter().find(|pod| pod.ordinal == ordinal);
+pub fn may_leave(now: &GroupView<'_>, ordinal: u16) -> Result<(), String> {
+    let pod = now.observed.data.iter().find(|pod| pod.ordinal == ordinal);
     // Its volume may have data even if its server never ran.
     if pod.is_some_and(|pod| has_nothing(now, pod) && pod.facts.claim.is_none()) {
         return Ok(());
@@ -139,10 +139,10 @@ pub fn may_leave(now: &Situation<'_>, ordinal: u16) -> Result<(), String> {
 /// The ordinal that a scale-down may remove although a remaining pod has no node or quota: that pod may be waiting for its place.
 ///
 /// All other remaining pods must be in sync. The group is then at most one copy short of the spec, and still accepts writes.
-pub(super) fn frees_room(now: &Situation<'_>) -> Option<u16> {
-    let last = now.live_data().filter(|live| *live > now.wanted.data)? - 1;
+pub(super) fn frees_room(now: &GroupView<'_>) -> Option<u16> {
+    let last = now.live_data().filter(|live| *live > now.desired.data)? - 1;
     the_dukes_hold(now).ok()?;
-    let pod = |ordinal: u16| now.seen.data.iter().find(|pod| pod.ordinal == ordinal);
+    let pod = |ordinal: u16| now.observed.data.iter().find(|pod| pod.ordinal == ordinal);
     let has_copy = |ordinal: &u16| pod(*ordinal).is_some_and(|pod| keeps_a_copy(now, pod).is_ok());
     let lacks_room = |ordinal: u16| match pod(ordinal) {
         Some(DataPod { facts, .. }) => {
@@ -150,28 +150,28 @@ pub(super) fn frees_room(now: &Situation<'_>) -> Option<u16> {
             facts.node.is_none() && CAUSED_BY_PODS.iter().any(|it| refusal.contains(it))
         }
         None => now
-            .seen
+            .observed
             .warnings
             .iter()
             .any(|it| exceeded_quota(it).is_some()),
     };
-    let waiting: Vec<u16> = (0..now.wanted.data).filter(|it| !has_copy(it)).collect();
+    let waiting: Vec<u16> = (0..now.desired.data).filter(|it| !has_copy(it)).collect();
     let is_blocked = !waiting.is_empty() && waiting.into_iter().all(lacks_room);
     let copies = (0..last).filter(has_copy).count();
-    (is_blocked && copies + 1 >= usize::from(now.wanted.data) && copies > replicas_for_writes(now))
+    (is_blocked && copies + 1 >= usize::from(now.desired.data) && copies > replicas_for_writes(now))
         .then_some(last)
 }
 
 /// How many replicas the master needs to acknowledge writes.
-fn replicas_for_writes(now: &Situation<'_>) -> usize {
+fn replicas_for_writes(now: &GroupView<'_>) -> usize {
     let configured = now
-        .wanted
+        .desired
         .config
         .live
         .get("min-replicas-to-write")
-        .filter(|_| !now.wanted.master.follow.read_only);
+        .filter(|_| !now.desired.master.follow.read_only);
     let confirming = now
-        .wanted
+        .desired
         .master
         .durability
         .is_confirmed()
@@ -186,12 +186,12 @@ fn replicas_for_writes(now: &Situation<'_>) -> usize {
 ///
 /// # Errors
 /// Why it has to stay where it is, as a sentence for the status.
-pub fn may_hand_over(now: &Situation<'_>, master: &DataPod) -> Result<(), String> {
+pub fn may_hand_over(now: &GroupView<'_>, master: &DataPod) -> Result<(), String> {
     nobody_else_leaves(now, Some(master))?;
     if frees_room(now) == Some(master.ordinal) {
         return shard::may_disrupt(now, Some(master));
     }
-    let live = now.seen.stateful_set(&now.wanted.names);
+    let live = now.observed.stateful_set(&now.desired.names);
     if master.facts.claim.is_none()
         && live.is_some_and(|it| it.spec.volume_claim_templates.is_some())
     {
@@ -205,7 +205,7 @@ pub fn may_hand_over(now: &Situation<'_>, master: &DataPod) -> Result<(), String
 ///
 /// # Errors
 /// Why not, as a sentence for people.
-pub fn may_take_over(now: &Situation<'_>, pod: &DataPod) -> Result<(), String> {
+pub fn may_take_over(now: &GroupView<'_>, pod: &DataPod) -> Result<(), String> {
     the_dukes_hold(now)?;
     shard::may_disrupt(now, now.master)?;
     holds(now, pod)
@@ -219,27 +219,27 @@ pub fn may_take_over(now: &Situation<'_>, pod: &DataPod) -> Result<(), String> {
 ///
 /// # Errors
 /// Why nobody may: a sentence for the budget's annotation, the same for as long as it is closed.
-pub fn may_be_evicted(now: &Situation<'_>) -> Result<(), &'static str> {
-    let keeps_data = |pod: &DataPod| now.wanted.pods.persists && !is_volume_leaving(now, pod);
+pub fn may_be_evicted(now: &GroupView<'_>) -> Result<(), &'static str> {
+    let keeps_data = |pod: &DataPod| now.desired.pods.persists && !is_volume_leaving(now, pod);
     let is_only_one = is_alone(now);
-    let is_unseen = now.seen.one_pod.host == Host::Forbidden;
+    let is_unseen = now.observed.one_pod.host == Host::Forbidden;
     let has_replica = now.others().any(|pod| pod.facts.ready && now.keeps_up(pod));
-    let one_pod = now.wanted.pods.one_pod.as_ref();
+    let one_pod = now.desired.pods.one_pod.as_ref();
     if one_pod.is_some_and(|it| it.is_evictable) {
         return may_evict_one_pod(now);
     }
     if waits_for_replica(now) && (is_only_one || !has_replica) && !(is_only_one && is_unseen) {
         return Err(AWAITS_REPLICA);
     }
-    if is_only_one && !now.seen.data.iter().all(keeps_data) {
-        return Err(match now.wanted.pods.one_pod {
+    if is_only_one && !now.observed.data.iter().all(keeps_data) {
+        return Err(match now.desired.pods.one_pod {
             None => ONLY_COPY,
             Some(_) if now.mode().is_paused => ONLY_COPY_PAUSED,
             Some(_) if is_unseen => DRAIN_UNSEEN,
             Some(_) => AWAITS_REPLICA,
         });
     }
-    if is_only_one && now.seen.data.iter().any(is_killed_before_it_has_saved) {
+    if is_only_one && now.observed.data.iter().any(is_killed_before_it_has_saved) {
         return Err(SAVES_SLOWLY);
     }
     let is_unsynced = |pod: &DataPod| {
@@ -251,9 +251,9 @@ pub fn may_be_evicted(now: &Situation<'_>) -> Result<(), &'static str> {
     let is_relied_on = |pod: &DataPod| waits_for_its_sidecar(now, pod);
     if the_dukes_hold(now).is_err()
         || shard::may_disrupt(now, None).is_err()
-        || now.seen.data.iter().any(is_unsynced)
-        || now.seen.data.iter().any(is_relied_on)
-        || (is_only_one && now.seen.data.iter().any(is_unprepared))
+        || now.observed.data.iter().any(is_unsynced)
+        || now.observed.data.iter().any(is_relied_on)
+        || (is_only_one && now.observed.data.iter().any(is_unprepared))
     {
         return Err(INCOMPLETE);
     }
@@ -261,8 +261,12 @@ pub fn may_be_evicted(now: &Situation<'_>) -> Result<(), &'static str> {
 }
 
 /// The budget of a group of one pod at rest. It closes only while a restart would lose data that the volume should keep.
-fn may_evict_one_pod(now: &Situation<'_>) -> Result<(), &'static str> {
-    let Some(pod) = now.seen.first_pod().filter(|_| now.wanted.pods.persists) else {
+fn may_evict_one_pod(now: &GroupView<'_>) -> Result<(), &'static str> {
+    let Some(pod) = now
+        .observed
+        .first_pod()
+        .filter(|_| now.desired.pods.persists)
+    else {
         return Ok(());
     };
     if is_killed_before_it_has_saved(pod) {
@@ -279,13 +283,13 @@ fn may_evict_one_pod(now: &Situation<'_>) -> Result<(), &'static str> {
 ///
 /// # Errors
 /// Why not, as a sentence for the status.
-pub fn those_who_stay_hold(now: &Situation<'_>) -> Result<(), String> {
+pub fn those_who_stay_hold(now: &GroupView<'_>) -> Result<(), String> {
     each_who_stays(now, None, keeps_a_copy)
 }
 
 /// Whether a pod holds only part of a restore, or belongs to a standby and has no copy yet.
-fn can_be_copied_again(now: &Situation<'_>, pod: &DataPod) -> bool {
-    let followed = under_way(&now.seen.status).filter(|_| now.is_following());
+fn can_be_copied_again(now: &GroupView<'_>, pod: &DataPod) -> bool {
+    let followed = under_way(&now.observed.status).filter(|_| now.is_following());
     followed.is_some_and(|(task, progress)| {
         let never_synced = progress.lag_seconds.is_none() && pod.facts.role.is_none();
         task == Task::Restore || (!now.says_in_sync(pod) && (never_synced || is_empty(pod)))
@@ -293,7 +297,7 @@ fn can_be_copied_again(now: &Situation<'_>, pod: &DataPod) -> bool {
 }
 
 /// Whether the source of a restore or a standby still has the data.
-fn the_source_holds(now: &Situation<'_>) -> Result<(), String> {
+fn the_source_holds(now: &GroupView<'_>) -> Result<(), String> {
     let has_data = |link: Status| {
         // New pods, with another image or more memory, are the remedy for these.
         let local = [Cause::IncompatibleSource, Cause::SyncFailed];
@@ -312,21 +316,21 @@ fn rests_on_its_volume(pod: &DataPod) -> bool {
 }
 
 /// Whether the kubelet is likely to bring a crashed container back soon. After an OOM kill, a pod with other resources does better.
-fn restarts_soon(now: &Situation<'_>, pod: &DataPod) -> bool {
-    let is_soon = |at| now.seen.time.duration_until(at) <= BACK_OFF_PATIENCE;
-    let needs_memory = pod.facts.oom_killed_at.is_some() && now.seen.one_pod.is_resized;
+fn restarts_soon(now: &GroupView<'_>, pod: &DataPod) -> bool {
+    let is_soon = |at| now.observed.time.duration_until(at) <= BACK_OFF_PATIENCE;
+    let needs_memory = pod.facts.oom_killed_at.is_some() && now.observed.one_pod.is_resized;
     !needs_memory && matches!(pod.facts.restart, Some(Restart::Due(at)) if at.is_none_or(is_soon))
 }
 
 /// Whether the group has one pod, and borrows a replica before that pod goes.
-fn waits_for_replica(now: &Situation<'_>) -> bool {
-    let one_pod = now.wanted.pods.one_pod.as_ref();
+fn waits_for_replica(now: &GroupView<'_>) -> bool {
+    let one_pod = now.desired.pods.one_pod.as_ref();
     one_pod.is_some_and(|it| it.waits_for_replica)
 }
 
 /// Whether nobody else has a pod's data. There may be one pod still where more are wanted.
-fn is_alone(now: &Situation<'_>) -> bool {
-    now.wanted.data == 1 || now.live_data() == Some(1)
+fn is_alone(now: &GroupView<'_>) -> bool {
+    now.desired.data == 1 || now.live_data() == Some(1)
 }
 
 /// Whether a pod's server saves its data when it is stopped, for all that it says: it may not have what the spec asks for.
@@ -359,25 +363,28 @@ fn is_killed_before_it_has_saved(pod: &DataPod) -> bool {
 }
 
 /// Whether a pod's volume goes with it.
-fn is_volume_leaving(now: &Situation<'_>, pod: &DataPod) -> bool {
-    let claim = now.seen.claims.get(&pod.ordinal);
+fn is_volume_leaving(now: &GroupView<'_>, pod: &DataPod) -> bool {
+    let claim = now.observed.claims.get(&pod.ordinal);
     pod.facts.claim.is_some() && claim.is_some_and(|claim| claim.leaving)
 }
 
 /// Whether a pod was never in sync: all that were are of record.
-fn is_newcomer(now: &Situation<'_>, pod: &DataPod) -> bool {
-    let recorded = &now.seen.status.data_nodes;
-    let is_recorded = recorded.iter().any(|node| node.uid == pod.facts.uid);
+fn is_newcomer(now: &GroupView<'_>, pod: &DataPod) -> bool {
+    let recorded = &now.observed.status.data_nodes;
+    let is_recorded = recorded.iter().any(|server| server.uid == pod.facts.uid);
     pod.facts.role.is_none() && !recorded.is_empty() && !is_recorded
 }
 
 /// Whether a surplus ordinal was never in sync and has no data that the group needs. Its pod may occupy the place of a Duke or
 /// of a remaining pod, so it must not wait for them.
-fn is_unused(now: &Situation<'_>, ordinal: u16, pod: Option<&DataPod>) -> bool {
-    let (recorded, name) = (&now.seen.status.data_nodes, now.wanted.names.pod(ordinal));
-    let is_new = !recorded.is_empty() && recorded.iter().all(|node| node.pod != name);
+fn is_unused(now: &GroupView<'_>, ordinal: u16, pod: Option<&DataPod>) -> bool {
+    let (recorded, name) = (
+        &now.observed.status.data_nodes,
+        now.desired.names.pod(ordinal),
+    );
+    let is_new = !recorded.is_empty() && recorded.iter().all(|server| server.pod != name);
     // A borrowed replica is not worth waiting for.
-    let will_sync = now.has_majority() && now.wanted.pods.one_pod.is_none();
+    let will_sync = now.has_majority() && now.desired.pods.one_pod.is_none();
     let has_no_data = match pod {
         // With Dukes it is about to sync.
         Some(pod) if pod.facts.main != MainContainer::NeverRan => {
@@ -385,12 +392,12 @@ fn is_unused(now: &Situation<'_>, ordinal: u16, pod: Option<&DataPod>) -> bool {
             is_blank && is_empty(pod) && !will_sync
         }
         Some(_) | None => {
-            let claim = now.seen.claims.get(&ordinal);
+            let claim = now.observed.claims.get(&ordinal);
             (claim.is_none_or(|it| it.volume.is_blank) && !will_sync)
                 || (now.master_answers() && the_dukes_hold(now).is_ok())
         }
     };
-    ordinal >= now.wanted.data && is_new && has_no_data
+    ordinal >= now.desired.data && is_new && has_no_data
 }
 
 /// Whether a pod's server ran and does not any more.
@@ -401,8 +408,8 @@ fn is_down(pod: &DataPod) -> bool {
 
 /// Whether only a sidecar keeps a pod from being ready, and the roll is yet to replace it. One of the wanted revision stops the
 /// roll instead: the next pods would be out of their Services, too.
-fn waits_for_its_sidecar(now: &Situation<'_>, pod: &DataPod) -> bool {
-    let live = now.seen.stateful_set(&now.wanted.names);
+fn waits_for_its_sidecar(now: &GroupView<'_>, pod: &DataPod) -> bool {
+    let live = now.observed.stateful_set(&now.desired.names);
     let is_old = live
         .and_then(current_revision)
         .is_some_and(|revision| pod.facts.revision != revision);
@@ -414,7 +421,7 @@ fn waits_for_its_sidecar(now: &Situation<'_>, pod: &DataPod) -> bool {
 /// Before a group's first master there is no data: servers start as replicas of nothing, and take
 /// no writes. Later nobody has any who was never in sync: such a pod is not of record, as all are that
 /// were, and only the operator makes pods known to the Dukes.
-fn has_nothing(now: &Situation<'_>, pod: &DataPod) -> bool {
+fn has_nothing(now: &GroupView<'_>, pod: &DataPod) -> bool {
     if pod.facts.role.is_some() || is_master(now, pod) {
         return false;
     }
@@ -432,7 +439,7 @@ fn has_nothing(now: &Situation<'_>, pod: &DataPod) -> bool {
 }
 
 /// The only pod of a group goes with all that it does not keep on its volume.
-fn the_only_one_may_go(now: &Situation<'_>, pod: &DataPod) -> Result<(), String> {
+fn the_only_one_may_go(now: &GroupView<'_>, pod: &DataPod) -> Result<(), String> {
     if waits_for_replica(now) && now.master_answers() {
         return Err("the operator adds a replica first".to_owned());
     }
@@ -451,14 +458,14 @@ fn the_only_one_may_go(now: &Situation<'_>, pod: &DataPod) -> Result<(), String>
         return Err(unfinished);
     }
     let last_save = pod.answer.given().map(|report| report.last_save);
-    if now.wanted.pods.persists && last_save == Some(LastSave::Fails) {
+    if now.desired.pods.persists && last_save == Some(LastSave::Fails) {
         return Err(format!(
             "{} cannot save its data and would lose unsaved writes; free space on its volume, or \
              set spec.pipeline.replicas to 2 during the change",
             pod.facts.name
         ));
     }
-    if now.wanted.pods.persists {
+    if now.desired.pods.persists {
         let name = &pod.facts.name;
         return saves(pod).then_some(()).ok_or_else(|| {
             format!("{name} has the only copy of the data and has not applied the persistence settings yet")
@@ -473,7 +480,7 @@ fn the_only_one_may_go(now: &Situation<'_>, pod: &DataPod) -> Result<(), String>
 
 /// Why a server's log of all writes may not be whole. One that is written anew may be the first: also a server whose file asks
 /// for a log starts without one where there is only a snapshot.
-fn log_in_the_making(now: &Situation<'_>, pod: &DataPod) -> Option<String> {
+fn log_in_the_making(now: &GroupView<'_>, pod: &DataPod) -> Option<String> {
     let is_written = |report: &&NodeReport| report.log == WriteLog::BeingWritten;
     let name = &pod.facts.name;
     config_file::unfinished_log(now, pod).or_else(|| {
@@ -482,18 +489,18 @@ fn log_in_the_making(now: &Situation<'_>, pod: &DataPod) -> Option<String> {
     })
 }
 
-fn is_master(now: &Situation<'_>, pod: &DataPod) -> bool {
+fn is_master(now: &GroupView<'_>, pod: &DataPod) -> bool {
     now.master
         .is_some_and(|master| master.facts.uid == pod.facts.uid)
 }
 
 /// Whether no pod but this one is on its way out. One on a dead node may be for hours, and is not waited for.
-fn nobody_else_leaves(now: &Situation<'_>, pod: Option<&DataPod>) -> Result<(), String> {
+fn nobody_else_leaves(now: &GroupView<'_>, pod: Option<&DataPod>) -> Result<(), String> {
     let uid = pod.map(|pod| pod.facts.uid.as_str());
     let kept = now.live_data().unwrap_or(u16::MAX);
-    let others = now.seen.data.iter().filter(|other| {
+    let others = now.observed.data.iter().filter(|other| {
         let is_leaving = other.facts.terminating || other.ordinal >= kept;
-        let is_past = other.facts.is_over() || other.facts.is_overdue(now.seen.time);
+        let is_past = other.facts.is_over() || other.facts.is_overdue(now.observed.time);
         is_leaving && !is_past && Some(other.facts.uid.as_str()) != uid
     });
     match others.into_iter().next() {
@@ -503,7 +510,7 @@ fn nobody_else_leaves(now: &Situation<'_>, pod: Option<&DataPod>) -> Result<(), 
 }
 
 /// Whether a majority of the Dukes has a master that answers, and no other plans.
-fn the_dukes_hold(now: &Situation<'_>) -> Result<(), String> {
+fn the_dukes_hold(now: &GroupView<'_>) -> Result<(), String> {
     if now.is_following() {
         return the_source_holds(now);
     }
@@ -524,16 +531,16 @@ fn the_dukes_hold(now: &Situation<'_>) -> Result<(), String> {
 
 /// Whether the Dukes hold, and everybody but `pod` who is to stay is there and passes a check.
 fn each_who_stays(
-    now: &Situation<'_>,
+    now: &GroupView<'_>,
     pod: Option<&DataPod>,
-    check: fn(&Situation<'_>, &DataPod) -> Result<(), String>,
+    check: fn(&GroupView<'_>, &DataPod) -> Result<(), String>,
 ) -> Result<(), String> {
     the_dukes_hold(now)?;
     let gone = pod.map(|pod| pod.ordinal);
-    for ordinal in (0..now.wanted.data).filter(|ordinal| Some(*ordinal) != gone) {
-        let stays = now.seen.data.iter().find(|pod| pod.ordinal == ordinal);
+    for ordinal in (0..now.desired.data).filter(|ordinal| Some(*ordinal) != gone) {
+        let stays = now.observed.data.iter().find(|pod| pod.ordinal == ordinal);
         let Some(pod) = stays else {
-            return Err(format!("{} does not exist", now.wanted.names.pod(ordinal)));
+            return Err(format!("{} does not exist", now.desired.names.pod(ordinal)));
         };
         check(now, pod)?;
     }
@@ -541,7 +548,7 @@ fn each_who_stays(
 }
 
 /// Whether one pod has all the data, and is ready unless the roll is yet to mend its sidecar.
-fn keeps_a_copy(now: &Situation<'_>, pod: &DataPod) -> Result<(), String> {
+fn keeps_a_copy(now: &GroupView<'_>, pod: &DataPod) -> Result<(), String> {
     if waits_for_its_sidecar(now, pod) {
         has_all_data(now, pod)
     } else {
@@ -550,7 +557,7 @@ fn keeps_a_copy(now: &Situation<'_>, pod: &DataPod) -> Result<(), String> {
 }
 
 /// Whether one pod is ready, and has all the data.
-fn holds(now: &Situation<'_>, pod: &DataPod) -> Result<(), String> {
+fn holds(now: &GroupView<'_>, pod: &DataPod) -> Result<(), String> {
     let name = &pod.facts.name;
     if pod.facts.terminating {
         return Err(format!("{name} is being deleted"));
@@ -565,7 +572,7 @@ fn holds(now: &Situation<'_>, pod: &DataPod) -> Result<(), String> {
 }
 
 /// Whether a pod's server has all the data, and could be promoted.
-fn has_all_data(now: &Situation<'_>, pod: &DataPod) -> Result<(), String> {
+fn has_all_data(now: &GroupView<'_>, pod: &DataPod) -> Result<(), String> {
     let name = &pod.facts.name;
     if !now.is_following() && !is_admitted(now, pod) {
         return Err(format!("too few Dukes monitor {name} yet"));
@@ -581,12 +588,12 @@ fn is_not_in_sync(pod: &DataPod) -> String {
 }
 
 /// Whether a majority of the Dukes knows a pod as a data node, and could promote it.
-fn is_admitted(now: &Situation<'_>, pod: &DataPod) -> bool {
+fn is_admitted(now: &GroupView<'_>, pod: &DataPod) -> bool {
     let Some(address) = pod.address() else {
         return false;
     };
     let knowing = now
         .remembering()
-        .filter(|(_, report)| report.nodes.iter().any(|node| node.address == address));
+        .filter(|(_, report)| report.nodes.iter().any(|server| server.address == address));
     knowing.count() >= now.majority()
 }

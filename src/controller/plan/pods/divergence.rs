@@ -5,7 +5,7 @@
 use std::net::SocketAddr;
 
 use crate::{
-    controller::{observe::DataPod, plan::input::view::Situation},
+    controller::{observe::DataPod, plan::input::view::GroupView},
     redis_client::node::{NodeReport, Role},
 };
 
@@ -21,7 +21,7 @@ pub(in crate::controller::plan) fn lacks_writes(replica: &NodeReport, other: &No
 /// # Errors
 /// Why the master has to stay, as a sentence for the status.
 pub(in crate::controller::plan) fn target(
-    now: &Situation<'_>,
+    now: &GroupView<'_>,
     to: Option<SocketAddr>,
 ) -> Result<Option<SocketAddr>, String> {
     let master = now.master.and_then(|pod| pod.answer.given());
@@ -36,7 +36,7 @@ pub(in crate::controller::plan) fn target(
     let Some(diverged) = candidates().find(is_diverged) else {
         return Ok(to);
     };
-    let stays = |pod: &DataPod| pod.ordinal < now.wanted.data && !pod.facts.terminating;
+    let stays = |pod: &DataPod| pod.ordinal < now.desired.data && !pod.facts.terminating;
     let sound = candidates().find(|pod| !is_diverged(pod) && stays(pod) && now.keeps_up(pod));
     sound.map(DataPod::address).ok_or_else(|| {
         format!(

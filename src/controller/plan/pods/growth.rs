@@ -6,8 +6,8 @@ use self::size::Size;
 use crate::{
     api::{ConditionType, Reason, maintenance::growth::GrowTo},
     controller::{
-        memory::{Observations, Outcomes, PodsState},
-        plan::{input::view::Situation, step::Step},
+        plan::{input::view::GroupView, step::Step},
+        state::{Observations, Outcomes, PodsState},
     },
 };
 
@@ -33,7 +33,7 @@ pub(crate) struct Growth {
 impl Growth {
     /// `is_rewritten` is whether this plan writes the StatefulSet. `backup_bytes` is the size of a backup that is being restored.
     pub(crate) fn plan(
-        now: &Situation<'_>,
+        now: &GroupView<'_>,
         size: Option<Size>,
         is_rewritten: bool,
         backup_bytes: Option<u64>,
@@ -57,14 +57,14 @@ impl Growth {
     }
 }
 
-fn bounds<'a>(now: &Situation<'a>) -> Option<&'a GrowTo> {
-    now.wanted.maintenance.spec.as_ref()?.grow_to.as_ref()
+fn bounds<'a>(now: &GroupView<'a>) -> Option<&'a GrowTo> {
+    now.desired.maintenance.spec.as_ref()?.grow_to.as_ref()
 }
 
 /// Whether the status reports an obstacle. Thresholds then have a margin, so that the condition does not flap.
-fn is_reported(now: &Situation<'_>) -> bool {
+fn is_reported(now: &GroupView<'_>) -> bool {
     let reason = ConditionType::Maintained
-        .find(&now.seen.status.conditions)
+        .find(&now.observed.status.conditions)
         .and_then(Reason::of);
     matches!(
         reason,

@@ -9,7 +9,7 @@ use crate::{
     controller::{
         observe::DataPod,
         plan::{
-            input::view::Situation,
+            input::view::GroupView,
             step::{Action, Step},
         },
     },
@@ -31,11 +31,13 @@ pub(crate) enum Hibernation {
 }
 
 impl Hibernation {
-    pub(crate) fn of(now: &Situation<'_>) -> Self {
-        let (seen, lifecycle) = (now.seen, &now.wanted.pods.lifecycle);
-        let live = seen.stateful_set(&now.wanted.names);
-        let is_stopped = live.map_or(seen.data.is_empty(), |live| live.spec.replicas == Some(0));
-        let stays = lifecycle.paused && seen.status.phase == Some(Phase::Hibernated);
+    pub(crate) fn of(now: &GroupView<'_>) -> Self {
+        let (observed, lifecycle) = (now.observed, &now.desired.pods.lifecycle);
+        let live = observed.stateful_set(&now.desired.names);
+        let is_stopped = live.map_or(observed.data.is_empty(), |live| {
+            live.spec.replicas == Some(0)
+        });
+        let stays = lifecycle.paused && observed.status.phase == Some(Phase::Hibernated);
         if is_stopped && (lifecycle.hibernated || stays) {
             Self::Stopped
         } else if !lifecycle.hibernated {
@@ -44,16 +46,23 @@ impl Hibernation {
             Self::Refused("it is paused; remove spec.paused".to_owned())
         } else if let Err(why) = shutdown::may_lose_all(now) {
             // A busy server is no reason to start the Dukes again.
-            let mut saving = seen.data.iter().filter(|pod| shutdown::has_to_save(pod));
+            let mut saving = observed
+                .data
+                .iter()
+                .filter(|pod| shutdown::has_to_save(pod));
             let is_busy = saving.any(|pod| pod.facts.ready && pod.answer.given().is_none());
-            if is_busy && seen.status.phase == Some(Phase::Hibernating) {
+            if is_busy && observed.status.phase == Some(Phase::Hibernating) {
                 Self::StoppingDukes
             } else {
                 Self::Refused(why)
             }
-        } else if seen.dukes.iter().any(|it| !it.facts.is_overdue(seen.time)) {
+        } else if observed
+            .dukes
+            .iter()
+            .any(|it| !it.facts.is_overdue(observed.time))
+        {
             Self::StoppingDukes
-        } else if seen.data.iter().any(shutdown::has_to_save) {
+        } else if observed.data.iter().any(shutdown::has_to_save) {
             Self::Saving
         } else {
             Self::Stopped
@@ -65,8 +74,8 @@ impl Hibernation {
     }
 
     /// Deletes the data pods that have yet to save, with enough time for it.
-    pub(crate) fn steps(&self, now: &Situation<'_>) -> Vec<Step> {
-        let pods = now.seen.data.iter();
+    pub(crate) fn steps(&self, now: &GroupView<'_>) -> Vec<Step> {
+        let pods = now.observed.data.iter();
         let saving = pods.filter(|pod| *self == Self::Saving && shutdown::has_to_save(pod));
         let delete = |pod: &DataPod| {
             let action = Action::delete_pod(&pod.facts, shutdown::removal(pod));

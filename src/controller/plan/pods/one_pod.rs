@@ -17,12 +17,12 @@ use super::{disruption::CAUSED_BY_PODS, retained, roll, storage};
 use crate::{
     api::{ConditionType, Reason, Verdict, condition, label::ROLE_MASTER},
     controller::{
-        memory::{PodsState, lasted},
         observe::{DataPod, Observation, PodFacts, one_pod::Host},
         plan::{
-            input::{Requirements, mode::Change, pods::OnePod, view::Situation},
+            input::{Requirements, mode::Change, pods::OnePod, view::GroupView},
             step::{Action, ApiRequest, ServerCommand, Step, Target},
         },
+        state::{PodsState, lasted},
     },
     kubernetes::error::exceeded_quota,
     render::one_pod::Stage,
@@ -48,20 +48,20 @@ const NO_VOLUME: [&str; 3] = [
 ];
 
 /// Whether this is a group of one pod whose spec gives up its data: by an explicit `emptyDir`, or as a cache.
-pub(crate) fn accepts_loss(now: &Situation<'_>) -> bool {
-    let wanted = now.wanted;
-    let policy = wanted.config.live.get("maxmemory-policy");
+pub(crate) fn accepts_loss(now: &GroupView<'_>) -> bool {
+    let desired = now.desired;
+    let policy = desired.config.live.get("maxmemory-policy");
     let is_cache = policy.is_some_and(|it| it.to_ascii_lowercase().starts_with("allkeys-"));
-    let one_pod = wanted.pods.one_pod.as_ref();
+    let one_pod = desired.pods.one_pod.as_ref();
     one_pod.is_some_and(|it| it.is_ephemeral || is_cache)
 }
 
 /// Sets the numbers of pods that a group of one pod has at this moment.
-pub(crate) fn select(wanted: &mut Requirements, seen: &Observation, state: &mut PodsState) {
-    let Some(OnePod { is_ephemeral, .. }) = wanted.pods.one_pod else {
+pub(crate) fn select(desired: &mut Requirements, observed: &Observation, state: &mut PodsState) {
+    let Some(OnePod { is_ephemeral, .. }) = desired.pods.one_pod else {
         return;
     };
-    let now = Situation::of(wanted, seen);
+    let now = GroupView::of(desired, observed);
     let need = need(&now);
     let has_given_up = has_given_up(&now, need.is_some(), state);
     let need = need.filter(|_| !has_given_up);
@@ -72,11 +72,11 @@ pub(crate) fn select(wanted: &mut Requirements, seen: &Observation, state: &mut 
     let live = now.deployment().and_then(|it| it.spec.replicas);
     let keeps_duke = live > Some(0) && stage(&now) != Some(Stage::InUse);
     let is_evictable = !needs_duke && !keeps_duke && tolerates_eviction(&now);
-    wanted.data = if need.is_some() { 2 } else { 1 };
-    wanted.dukes = (needs_duke || keeps_duke).into();
-    wanted.pods.one_pod = Some(OnePod {
+    desired.data = if need.is_some() { 2 } else { 1 };
+    desired.dukes = (needs_duke || keeps_duke).into();
+    desired.pods.one_pod = Some(OnePod {
         is_evictable,
-        waits_for_replica: !wanted.pods.lifecycle.paused && !has_given_up,
+        waits_for_replica: !desired.pods.lifecycle.paused && !has_given_up,
         need,
         needs_duke,
         is_ephemeral,
@@ -84,19 +84,19 @@ pub(crate) fn select(wanted: &mut Requirements, seen: &Observation, state: &mut 
 }
 
 /// Whether an eviction costs no data that the spec asks to keep, even if the hand-over during termination fails.
-fn tolerates_eviction(now: &Situation<'_>) -> bool {
-    let lifecycle = &now.wanted.pods.lifecycle;
+fn tolerates_eviction(now: &GroupView<'_>) -> bool {
+    let lifecycle = &now.desired.pods.lifecycle;
     let has_time = |pod: &DataPod| pod.facts.grace_period >= TIME_TO_BORROW;
-    let hands_over = !lifecycle.paused && now.seen.first_pod().is_none_or(has_time);
+    let hands_over = !lifecycle.paused && now.observed.first_pod().is_none_or(has_time);
     let is_expendable = accepts_loss(now) || lifecycle.volume_size.is_some();
-    now.wanted.pods.persists || (is_expendable && hands_over)
+    now.desired.pods.persists || (is_expendable && hands_over)
 }
 
 /// The first pod, if it is terminating and can still hand over to a replica. The last third of its grace period is for saving.
-fn terminating_master<'a>(now: &Situation<'a>) -> Option<&'a DataPod> {
-    let lifecycle = &now.wanted.pods.lifecycle;
+fn terminating_master<'a>(now: &GroupView<'a>) -> Option<&'a DataPod> {
+    let lifecycle = &now.desired.pods.lifecycle;
     let may_borrow = !lifecycle.paused && !lifecycle.hibernated && now.stage().is_none();
-    let pod = now.seen.first_pod()?;
+    let pod = now.observed.first_pod()?;
     let has_time = time_left(now, pod)? > pod.facts.grace_period / 3 + STOP_DELAY;
     let is_labelled = pod.facts.role.as_deref() == Some(ROLE_MASTER);
     let is_busy = pod.answer.given().is_none() && pod.facts.ready && is_labelled;
@@ -104,18 +104,18 @@ fn terminating_master<'a>(now: &Situation<'a>) -> Option<&'a DataPod> {
 }
 
 /// What remains of a terminating pod's grace period.
-fn time_left(now: &Situation<'_>, pod: &DataPod) -> Option<Duration> {
-    let left = now.seen.time.duration_until(pod.facts.gone_by?);
+fn time_left(now: &GroupView<'_>, pod: &DataPod) -> Option<Duration> {
+    let left = now.observed.time.duration_until(pod.facts.gone_by?);
     left.try_into().ok()
 }
 
 /// Keeps a terminating master serving while its replica starts. Without room, the wait helps only in a drain, which may add a node.
-pub(crate) fn delay_stop(now: &Situation<'_>) -> Option<Step> {
-    let borrows = now.wanted.pods.one_pod.as_ref()?.need.is_some();
+pub(crate) fn delay_stop(now: &GroupView<'_>) -> Option<Step> {
+    let borrows = now.desired.pods.one_pod.as_ref()?.need.is_some();
     let pod = terminating_master(now).filter(|_| borrows)?;
     let is_recent = time_left(now, pod)? + DUKE_PATIENCE > pod.facts.grace_period;
-    let has_duke = is_recent || !now.seen.dukes.is_empty();
-    let may_come = has_duke && (!lacks_room(now) || now.seen.one_pod.host == Host::Draining);
+    let has_duke = is_recent || !now.observed.dukes.is_empty();
+    let may_come = has_duke && (!lacks_room(now) || now.observed.one_pod.host == Host::Draining);
     let why = format!("{} serves until a replica is in sync", pod.facts.name);
     let command = ServerCommand::DelayStop {
         uses_tls: pod.facts.is_probed_by_tls,
@@ -124,13 +124,13 @@ pub(crate) fn delay_stop(now: &Situation<'_>) -> Option<Step> {
     (may_come && now.may(Change::RollingUpdate)).then(|| Step::new(action, why))
 }
 
-fn stage(now: &Situation<'_>) -> Option<Stage> {
-    now.seen.one_pod_stage(&now.wanted.names)
+fn stage(now: &GroupView<'_>) -> Option<Stage> {
+    now.observed.one_pod_stage(&now.desired.names)
 }
 
 /// Whether this is a group of one pod that needs no borrowed pod now.
-fn is_alone(now: &Situation<'_>) -> bool {
-    now.wanted
+fn is_alone(now: &GroupView<'_>) -> bool {
+    now.desired
         .pods
         .one_pod
         .as_ref()
@@ -138,23 +138,23 @@ fn is_alone(now: &Situation<'_>) -> bool {
 }
 
 /// Why the group needs a second data pod.
-fn need(now: &Situation<'_>) -> Option<String> {
-    let (seen, names) = (now.seen, &now.wanted.names);
+fn need(now: &GroupView<'_>) -> Option<String> {
+    let (observed, names) = (now.observed, &now.desired.names);
     // The StatefulSet may have been deleted while the borrowed pod was master.
-    let last = seen.status.last_master.as_ref();
+    let last = observed.status.last_master.as_ref();
     let was_master = last.is_some_and(|it| it.pod == names.pod(1));
-    if was_master && seen.claims.contains_key(&1) && !now.master_answers() {
+    if was_master && observed.claims.contains_key(&1) && !now.master_answers() {
         return Some(format!(
             "the volume of {} may have newer data",
             names.pod(1)
         ));
     }
-    let recorded = &seen.status.data_nodes;
+    let recorded = &observed.status.data_nodes;
     let has_copy = now.live_data() > Some(1) && recorded.iter().any(|it| it.pod == names.pod(1));
     if let Some(pod) = terminating_master(now) {
         return Some(format!("{} is being deleted", pod.facts.name));
     }
-    let first = seen.first_pod().filter(|pod| !pod.facts.terminating);
+    let first = observed.first_pod().filter(|pod| !pod.facts.terminating);
     // The borrowed pod outlasts a crash of the first one, because it shows whether a new template starts.
     let is_restarting = |pod: &DataPod| pod.facts.restart.is_some() && now.live_data() > Some(1);
     let is_up = |pod: &&DataPod| pod.facts.ready || pod.answers_as_master() || is_restarting(pod);
@@ -162,78 +162,78 @@ fn need(now: &Situation<'_>) -> Option<String> {
         // A replica that has no copy yet cannot get one now, and may occupy the first pod's place.
         return has_copy.then(|| format!("{} is not back yet", names.pod(0)));
     };
-    if now.wanted.pods.lifecycle.paused && now.live_data() <= Some(1) {
+    if now.desired.pods.lifecycle.paused && now.live_data() <= Some(1) {
         return None;
     }
     let name = &first.facts.name;
     // Only the status knows of restarts for a directive, which a later stage decides.
     let mut pending = roll::pending(now, &BTreeSet::new());
-    pending.extend_from_slice(&seen.status.pending_restart);
+    pending.extend_from_slice(&observed.status.pending_restart);
     if pending.contains(name) || needs_new_volume(now, first) {
         return Some(format!("{name} has to be replaced"));
     }
     let node = first.facts.node.as_ref()?;
-    (seen.one_pod.host == Host::Draining).then(|| format!("node {node} is being drained"))
+    (observed.one_pod.host == Host::Draining).then(|| format!("node {node} is being drained"))
 }
 
-fn needs_new_volume(now: &Situation<'_>, pod: &DataPod) -> bool {
-    let gets_first = now.wanted.pods.lifecycle.volume_size.is_some() && pod.facts.claim.is_none();
+fn needs_new_volume(now: &GroupView<'_>, pod: &DataPod) -> bool {
+    let gets_first = now.desired.pods.lifecycle.volume_size.is_some() && pod.facts.claim.is_none();
     gets_first || storage::outdated_claim(now, pod).is_some()
 }
 
 /// Whether the first pod would find its data again after a restart.
-fn keeps_data(now: &Situation<'_>) -> bool {
+fn keeps_data(now: &GroupView<'_>) -> bool {
     let is_kept = |pod| !needs_new_volume(now, pod) && storage::deleted_claim(now, pod).is_none();
-    now.wanted.pods.persists && now.seen.first_pod().is_some_and(is_kept)
+    now.desired.pods.persists && now.observed.first_pod().is_some_and(is_kept)
 }
 
 /// Whether a borrowed pod lacks a node, a volume or quota. A mistake such as a wrong node selector does not count.
-fn lacks_room(now: &Situation<'_>) -> bool {
-    let cordons = (now.seen.one_pod.host == Host::Draining).then_some("were unschedulable");
+fn lacks_room(now: &GroupView<'_>) -> bool {
+    let cordons = (now.observed.one_pod.host == Host::Draining).then_some("were unschedulable");
     let is_refused = |pod: &PodFacts| {
         let refusal = pod.trouble.as_deref().unwrap_or_default();
         let mut causes = CAUSED_BY_PODS.into_iter().chain(NO_VOLUME).chain(cordons);
-        let is_late = |since| now.seen.time.duration_since(since) >= PROVISIONING;
+        let is_late = |since| now.observed.time.duration_since(since) >= PROVISIONING;
         let lacks_volume = pod.claim_awaited_since.is_some_and(is_late);
         pod.node.is_none() && (lacks_volume || causes.any(|it| refusal.contains(it)))
     };
-    let replicas = now.seen.data.iter().filter(|pod| pod.ordinal > 0);
-    let dukes = now.seen.dukes.iter().map(|pod| &pod.facts);
+    let replicas = now.observed.data.iter().filter(|pod| pod.ordinal > 0);
+    let dukes = now.observed.dukes.iter().map(|pod| &pod.facts);
     let status = now.deployment().and_then(|it| it.status.as_ref());
     let conditions = status.and_then(|it| it.conditions.as_ref());
     let failures = conditions.into_iter().flatten().filter(|it| {
         it.type_.as_deref() == Some("ReplicaFailure") && it.status.as_deref() == Some("True")
     });
     let failures = failures.filter_map(|it| it.message.as_ref());
-    let mut refusals = failures.chain(&now.seen.warnings);
+    let mut refusals = failures.chain(&now.observed.warnings);
     replicas.map(|pod| &pod.facts).chain(dukes).any(is_refused)
         || refusals.any(|it| exceeded_quota(it).is_some())
 }
 
 /// Whether a restart in place is safe. A successor with other resources might find no node either.
-fn may_restart_in_place(now: &Situation<'_>) -> bool {
-    keeps_data(now) && !now.seen.one_pod.is_resized
+fn may_restart_in_place(now: &GroupView<'_>) -> bool {
+    keeps_data(now) && !now.observed.one_pod.is_resized
 }
 
 /// Whether the group has waited long enough for room, and behaves as a single server for a while.
-fn has_given_up(now: &Situation<'_>, needs_replica: bool, state: &mut PodsState) -> bool {
-    let waited = lasted(state.no_room_since, now.seen.at);
+fn has_given_up(now: &GroupView<'_>, needs_replica: bool, state: &mut PodsState) -> bool {
+    let waited = lasted(state.no_room_since, now.observed.at);
     if needs_replica && (ROOM_PATIENCE..ROOM_RETRY).contains(&waited) && may_restart_in_place(now) {
         return true;
     }
     let waits = needs_replica && waited < ROOM_RETRY && lacks_room(now);
-    let since = state.no_room_since.unwrap_or(now.seen.at);
+    let since = state.no_room_since.unwrap_or(now.observed.at);
     state.no_room_since = (waits && may_restart_in_place(now)).then_some(since);
     false
 }
 
 /// The stage to write into the ConfigMap.
-pub(crate) fn next_stage(now: &Situation<'_>) -> Option<Stage> {
-    let (seen, live) = (now.seen, stage(now));
-    let last = seen.status.last_master.as_ref();
-    let has_served = last.is_some_and(|it| it.pod == now.wanted.names.pod(0));
+pub(crate) fn next_stage(now: &GroupView<'_>) -> Option<Stage> {
+    let (observed, live) = (now.observed, stage(now));
+    let last = observed.status.last_master.as_ref();
+    let has_served = last.is_some_and(|it| it.pod == now.desired.names.pod(0));
     if is_alone(now) && (has_served || live == Some(Stage::InUse)) {
-        let is_taken = live == Some(Stage::Offered) && seen.one_pod.confirmed == live;
+        let is_taken = live == Some(Stage::Offered) && observed.one_pod.confirmed == live;
         let is_in_use = is_taken || live == Some(Stage::InUse);
         return Some(if is_in_use {
             Stage::InUse
@@ -242,16 +242,18 @@ pub(crate) fn next_stage(now: &Situation<'_>) -> Option<Stage> {
         });
     }
     // A pod without a node has mounted nothing yet.
-    let has_file = seen.first_pod().is_some_and(|it| it.facts.node.is_some());
+    let has_file = observed
+        .first_pod()
+        .is_some_and(|it| it.facts.node.is_some());
     match live? {
         Stage::InUse if has_file && now.stage().is_none() && !dukes_serve(now) => live,
-        Stage::Withdrawn if !has_file || seen.one_pod.confirmed == live => None,
+        Stage::Withdrawn if !has_file || observed.one_pod.confirmed == live => None,
         Stage::Offered | Stage::InUse | Stage::Withdrawn => Some(Stage::Withdrawn),
     }
 }
 
 /// Whether Services that follow the role labels would reach the master and a Duke.
-fn dukes_serve(now: &Situation<'_>) -> bool {
+fn dukes_serve(now: &GroupView<'_>) -> bool {
     let is_routed = |pod: &PodFacts| pod.role.is_some();
     let mut dukes = now.remembering().map(|(pod, _)| &pod.facts);
     !now.is_dukeless()
@@ -261,7 +263,7 @@ fn dukes_serve(now: &Situation<'_>) -> bool {
 }
 
 /// Holds back further data pods until the agent has given up its permission to promote the first one.
-pub(crate) fn limit(now: &Situation<'_>, pods: u16) -> u16 {
+pub(crate) fn limit(now: &GroupView<'_>, pods: u16) -> u16 {
     match stage(now) {
         Some(_) => pods.min(now.live_data().unwrap_or_default().max(1)),
         None => pods,
@@ -269,11 +271,11 @@ pub(crate) fn limit(now: &Situation<'_>, pods: u16) -> u16 {
 }
 
 /// Deletes the borrowed pod's PVC, once the scale-down has left all data with the first pod.
-pub(crate) fn release_volume(now: &Situation<'_>) -> Option<Step> {
-    let status = &now.seen.status;
+pub(crate) fn release_volume(now: &GroupView<'_>) -> Option<Step> {
+    let status = &now.observed.status;
     let has_lost_data = condition::holds(&status.conditions, ConditionType::DataLost) == Some(true);
     let is_safe = is_alone(now) && now.master_answers() && keeps_volume(now) && !has_lost_data;
-    let claim = now.seen.claims.get(&1);
+    let claim = now.observed.claims.get(&1);
     let claim = claim.filter(|it| is_safe && !it.leaving && now.may(Change::RollingUpdate))?;
     let mut recorded = status.data_nodes.iter();
     let has_joined = recorded.any(|it| it.claim.as_ref() == Some(&claim.uid));
@@ -285,22 +287,22 @@ pub(crate) fn release_volume(now: &Situation<'_>) -> Option<Step> {
     (has_joined || claim.superseded || !claim.inherited).then(|| request.step(why))
 }
 
-fn keeps_volume(now: &Situation<'_>) -> bool {
-    now.seen.claims.get(&0).is_some_and(|it| !it.leaving)
+fn keeps_volume(now: &GroupView<'_>) -> bool {
+    now.observed.claims.get(&0).is_some_and(|it| !it.leaving)
 }
 
 /// Why the group has a second data pod, as a sentence for the status.
-pub(crate) fn purpose(now: &Situation<'_>) -> Option<String> {
-    let need = now.wanted.pods.one_pod.as_ref()?.need.as_ref()?;
+pub(crate) fn purpose(now: &GroupView<'_>) -> Option<String> {
+    let need = now.desired.pods.one_pod.as_ref()?.need.as_ref()?;
     Some(format!("the operator borrows a replica because {need}"))
 }
 
 /// Adds what the operator borrows, and why, to the condition `Updated`.
-pub(crate) fn explain(now: &Situation<'_>, mut updated: Verdict) -> Verdict {
-    let first = now.wanted.names.pod(0);
+pub(crate) fn explain(now: &GroupView<'_>, mut updated: Verdict) -> Verdict {
+    let first = now.desired.names.pod(0);
     let is_done = updated.truth == true.into();
     let Some(purpose) = purpose(now) else {
-        let keeps_duke = is_alone(now) && now.wanted.dukes > 0;
+        let keeps_duke = is_alone(now) && now.desired.dukes > 0;
         if is_done && (keeps_duke || stage(now) == Some(Stage::Offered)) {
             let why = format!("waiting for the agent of {first} to stand in for the Dukes");
             return Verdict::new(ConditionType::Updated, false, Reason::Scaling, why);

@@ -9,38 +9,38 @@ use crate::{
     },
     controller::{
         observe::PodFacts,
-        plan::input::view::{Situation, current_revision},
+        plan::input::view::{GroupView, current_revision},
     },
 };
 
 /// How long an update may make no progress although none of its pods reports an error.
 const STALL: SignedDuration = SignedDuration::from_mins(15);
 
-fn active<'a>(now: &Situation<'a>) -> Option<&'a AutomaticUpdate> {
-    let state = now.seen.status.maintenance.as_ref()?;
+fn active<'a>(now: &GroupView<'a>) -> Option<&'a AutomaticUpdate> {
+    let state = now.observed.status.maintenance.as_ref()?;
     state.active_update()
 }
 
 /// Whether the pinned pod templates give way to the rendered ones. Another operator's templates need an update of their own.
-pub(crate) fn renews_templates(now: &Situation<'_>) -> bool {
+pub(crate) fn renews_templates(now: &GroupView<'_>) -> bool {
     active(now).is_some_and(|update| {
         matches!(update.stage, UpdateStage::Running | UpdateStage::Failed)
-            && update.operator == now.wanted.maintenance.offer.operator
+            && update.operator == now.desired.maintenance.offer.operator
     })
 }
 
 /// Why no further healthy data pod may be replaced: a server of the new revision has crashed.
-pub(crate) fn hold(now: &Situation<'_>) -> Option<String> {
+pub(crate) fn hold(now: &GroupView<'_>) -> Option<String> {
     let update = active(now)?;
-    let revision = current_revision(now.seen.stateful_set(&now.wanted.names)?)?;
-    let mut pods = now.seen.data.iter().map(|pod| &pod.facts);
+    let revision = current_revision(now.observed.stateful_set(&now.desired.names)?)?;
+    let mut pods = now.observed.data.iter().map(|pod| &pod.facts);
     pods.find(|pod| pod.revision == revision && has_crashed(pod, update))
         .map(crash_message)
 }
 
-fn pods<'a>(now: &Situation<'a>) -> impl Iterator<Item = &'a PodFacts> + use<'a> {
-    let data = now.seen.data.iter().map(|pod| &pod.facts);
-    data.chain(now.seen.dukes.iter().map(|pod| &pod.facts))
+fn pods<'a>(now: &GroupView<'a>) -> impl Iterator<Item = &'a PodFacts> + use<'a> {
+    let data = now.observed.data.iter().map(|pod| &pod.facts);
+    data.chain(now.observed.dukes.iter().map(|pod| &pod.facts))
 }
 
 fn is_new(pod: &PodFacts, update: &AutomaticUpdate) -> bool {
@@ -59,24 +59,24 @@ fn crash_message(pod: &PodFacts) -> String {
 }
 
 /// The crash of an updated server or Duke. It counts for as long as the pod exists.
-pub(crate) fn crash(now: &Situation<'_>, update: &AutomaticUpdate) -> Option<String> {
+pub(crate) fn crash(now: &GroupView<'_>, update: &AutomaticUpdate) -> Option<String> {
     let crashed = pods(now).find(|pod| has_crashed(pod, update));
     crashed.map(crash_message)
 }
 
 /// Whether the update waits for something that may rightly take long: a full sync, or a shard's turn.
-pub(crate) fn is_busy(now: &Situation<'_>, status: &PipelineStatus) -> bool {
+pub(crate) fn is_busy(now: &GroupView<'_>, status: &PipelineStatus) -> bool {
     let mut reasons = status.conditions.iter().map(|it| it.reason.as_str());
     let is_syncing = status.nodes.iter().any(|it| it.sync.is_some())
         && reasons.all(|it| it != Reason::SyncFailing.as_str());
-    let shard = now.wanted.shard.as_ref();
+    let shard = now.desired.shard.as_ref();
     let lacks_turn = shard.is_some_and(|it| !it.may_update || it.step.is_some());
     is_syncing || (lacks_turn && !status.pending_restart.is_empty())
 }
 
 /// Whether no pod has been replaced for too long.
-pub(crate) fn is_stalled(now: &Situation<'_>, update: &AutomaticUpdate) -> bool {
-    let settling = now.wanted.maintenance.offer.settling;
+pub(crate) fn is_stalled(now: &GroupView<'_>, update: &AutomaticUpdate) -> bool {
+    let settling = now.desired.maintenance.offer.settling;
     let is_stuck = pods(now).any(|it| is_new(it, update) && !it.ready && it.trouble.is_some());
     let limit = if is_stuck {
         settling
@@ -85,5 +85,5 @@ pub(crate) fn is_stalled(now: &Situation<'_>, update: &AutomaticUpdate) -> bool 
     };
     let created = pods(now).filter_map(|pod| pod.created);
     let progress = created.fold(update.since.0, Ord::max);
-    now.seen.time.duration_since(progress) >= limit
+    now.observed.time.duration_since(progress) >= limit
 }

@@ -17,12 +17,12 @@ use kube::ResourceExt as _;
 use crate::{
     api::{ResizePolicy, directive::is_same, label},
     controller::{
-        memory::Outcomes,
         observe::{DataPod, MainContainer, ResizeFacts},
         plan::{
-            input::view::{Situation, current_revision},
+            input::view::{GroupView, current_revision},
             step::{ApiRequest, Step, Target},
         },
+        state::Outcomes,
     },
     kubernetes::{
         decode::Decode as _,
@@ -90,35 +90,35 @@ pub(super) fn is_marked(pod: &DataPod) -> bool {
     pod.facts.resize.is_some() && !is_growing(pod)
 }
 
-pub(super) fn is_resizable(now: &Situation<'_>, pod: &DataPod) -> bool {
-    now.wanted.pods.lifecycle.resize_policy == ResizePolicy::InPlace
+pub(super) fn is_resizable(now: &GroupView<'_>, pod: &DataPod) -> bool {
+    now.desired.pods.lifecycle.resize_policy == ResizePolicy::InPlace
         && pod.facts.is_living()
         && pod.facts.main == MainContainer::Running
 }
 
 /// Whether a resize will bring the pod up to date, so that it need not be replaced.
-pub(crate) fn covers(now: &Situation<'_>, pod: &DataPod) -> bool {
+pub(crate) fn covers(now: &GroupView<'_>, pod: &DataPod) -> bool {
     pod.facts.resize.as_ref().is_some_and(|resize| {
-        let live = now.seen.stateful_set(&now.wanted.names);
+        let live = now.observed.stateful_set(&now.desired.names);
         is_resizable(now, pod) && live.is_some_and(|live| is_marked_for(resize, live))
     })
 }
 
-/// The marks to set before the StatefulSet is updated to `wanted`.
-pub(crate) fn marks(now: &Situation<'_>, wanted: &StatefulSet) -> Vec<Step> {
-    let live = now.seen.stateful_set(&now.wanted.names);
-    let Some(live) = live.filter(|live| rendered(live) != rendered(wanted)) else {
+/// The marks to set before the StatefulSet is updated to `desired`.
+pub(crate) fn marks(now: &GroupView<'_>, desired: &StatefulSet) -> Vec<Step> {
+    let live = now.observed.stateful_set(&now.desired.names);
+    let Some(live) = live.filter(|live| rendered(live) != rendered(desired)) else {
         return Vec::new();
     };
     // The only copy cannot be replaced. The mark lets it be resized if the spec returns to its shape with other values.
-    let is_irreplaceable =
-        !now.wanted.pods.persists && now.seen.data.iter().filter(|it| it.facts.ready).count() == 1;
+    let is_irreplaceable = !now.desired.pods.persists
+        && now.observed.data.iter().filter(|it| it.facts.ready).count() == 1;
     let Some(mark) =
-        shape(live).filter(|mark| is_irreplaceable || shape(wanted).as_ref() == Some(mark))
+        shape(live).filter(|mark| is_irreplaceable || shape(desired).as_ref() == Some(mark))
     else {
         return Vec::new();
     };
-    let pods = now.seen.data.iter();
+    let pods = now.observed.data.iter();
     pods.filter(|pod| is_resizable(now, pod) && !is_marked(pod))
         .filter(|pod| current_revision(live) == Some(pod.facts.revision.as_str()))
         .map(|pod| {
@@ -132,12 +132,12 @@ pub(crate) fn marks(now: &Situation<'_>, wanted: &StatefulSet) -> Vec<Step> {
 }
 
 /// The next step, or what it waits for. `None` if no pod is being resized.
-pub(crate) fn next(now: &Situation<'_>, outcomes: &Outcomes) -> Option<Result<Step, String>> {
+pub(crate) fn next(now: &GroupView<'_>, outcomes: &Outcomes) -> Option<Result<Step, String>> {
     let is_master = |pod: &DataPod| now.master.is_some_and(|it| it.ordinal == pod.ordinal);
-    let pods = now.seen.data.iter().filter(|pod| covers(now, pod));
+    let pods = now.observed.data.iter().filter(|pod| covers(now, pod));
     let pod = pods.min_by_key(|pod| (is_master(pod), Reverse(pod.ordinal)))?;
     let (name, resize) = (&pod.facts.name, pod.facts.resize.as_ref()?);
-    let live = now.seen.stateful_set(&now.wanted.names)?;
+    let live = now.observed.stateful_set(&now.desired.names)?;
     let revision = current_revision(live)?;
     let target = Resources::requested(live.spec.template.spec.as_ref()?);
     Some(if !resize.requested.includes(&target) {
@@ -153,14 +153,14 @@ pub(crate) fn next(now: &Situation<'_>, outcomes: &Outcomes) -> Option<Result<St
 }
 
 fn request(
-    now: &Situation<'_>,
+    now: &GroupView<'_>,
     pod: &DataPod,
     target: Resources,
     outcomes: &Outcomes,
 ) -> Result<Step, String> {
-    if let Some(wanted) = now.wanted.config.live.get("maxmemory") {
+    if let Some(desired) = now.desired.config.live.get("maxmemory") {
         let present = pod.answer.given().and_then(|it| it.config.get("maxmemory"));
-        if !present.is_some_and(|present| is_same("maxmemory", wanted, present)) {
+        if !present.is_some_and(|present| is_same("maxmemory", desired, present)) {
             let name = &pod.facts.name;
             return Err(format!("{name} must apply maxmemory before it is resized"));
         }
@@ -181,13 +181,16 @@ fn request(
     })
 }
 
-pub(super) fn is_stuck(now: &Situation<'_>, resize: &ResizeFacts) -> bool {
-    let is_late = |since| now.seen.time.duration_since(since) >= PATIENCE;
+pub(super) fn is_stuck(now: &GroupView<'_>, resize: &ResizeFacts) -> bool {
+    let is_late = |since| now.observed.time.duration_since(since) >= PATIENCE;
     resize.is_infeasible || resize.pending_since.is_some_and(is_late)
 }
 
-fn give_up(now: &Situation<'_>, pod: &DataPod) -> Step {
-    let mark = now.seen.stateful_set(&now.wanted.names).and_then(failure);
+fn give_up(now: &GroupView<'_>, pod: &DataPod) -> Step {
+    let mark = now
+        .observed
+        .stateful_set(&now.desired.names)
+        .and_then(failure);
     let why = "cannot be resized in place and will be replaced";
     step(
         pod,

@@ -9,7 +9,7 @@ use crate::{
     controller::{
         observe::{ClaimFacts, DataPod},
         plan::{
-            input::view::Situation,
+            input::view::GroupView,
             step::{ApiRequest, Step, Target},
         },
     },
@@ -17,9 +17,9 @@ use crate::{
 };
 
 /// The PVCs that pods would mount and that may hold data, by ordinal.
-fn claims<'a>(now: &Situation<'a>) -> impl Iterator<Item = (u16, &'a ClaimFacts)> + use<'a> {
-    let has_volumes = now.wanted.pods.lifecycle.volume_size.is_some();
-    let all = now.seen.claims.iter().map(|(at, claim)| (*at, claim));
+fn claims<'a>(now: &GroupView<'a>) -> impl Iterator<Item = (u16, &'a ClaimFacts)> + use<'a> {
+    let has_volumes = now.desired.pods.lifecycle.volume_size.is_some();
+    let all = now.observed.claims.iter().map(|(at, claim)| (*at, claim));
     all.filter(move |(ordinal, claim)| {
         let is_mountable =
             claim.volume.has_template_name && i32::from(*ordinal) < DATA_REPLICAS_MAX;
@@ -28,39 +28,39 @@ fn claims<'a>(now: &Situation<'a>) -> impl Iterator<Item = (u16, &'a ClaimFacts)
 }
 
 /// Whether the group has neither had a master nor begun to copy its data from elsewhere.
-fn is_undecided(now: &Situation<'_>) -> bool {
-    now.seen.status.last_master.is_none()
+fn is_undecided(now: &GroupView<'_>) -> bool {
+    now.observed.status.last_master.is_none()
         && matches!(now.stage(), None | Some(FollowStage::Pending))
         && now.servers().all(|(_, it)| it.role != Role::Master)
 }
 
 /// Whether a recreated group has a PVC that was in use until its predecessor's end.
-fn has_current_claim(now: &Situation<'_>) -> bool {
+fn has_current_claim(now: &GroupView<'_>) -> bool {
     claims(now).any(|(_, claim)| claim.inherited && !claim.superseded)
 }
 
 /// Whether a recreated group's bootstrap leaves out a PVC, because a scale-down left it and a later one remains.
-pub(crate) fn is_passed_over(now: &Situation<'_>, ordinal: u16) -> bool {
+pub(crate) fn is_passed_over(now: &GroupView<'_>, ordinal: u16) -> bool {
     is_last_resort(now, ordinal) && has_current_claim(now)
 }
 
 /// Whether a recreated group knows that a PVC lacks its predecessor's last writes.
-pub(crate) fn is_last_resort(now: &Situation<'_>, ordinal: u16) -> bool {
-    let claim = now.seen.claims.get(&ordinal);
+pub(crate) fn is_last_resort(now: &GroupView<'_>, ordinal: u16) -> bool {
+    let claim = now.observed.claims.get(&ordinal);
     claim.is_some_and(|it| it.superseded) && is_undecided(now)
 }
 
 /// How many data pods the group needs to reach every PVC that may have the newest data.
-pub(crate) fn pods_needed(now: &Situation<'_>) -> u16 {
+pub(crate) fn pods_needed(now: &GroupView<'_>) -> u16 {
     let last = if is_undecided(now) {
         // A backup is better than a superseded PVC.
-        let has_better = has_current_claim(now) || now.wanted.master.follow.origin.is_some();
+        let has_better = has_current_claim(now) || now.desired.master.follow.origin.is_some();
         let retained = claims(now).filter(|(_, it)| it.inherited && !(it.superseded && has_better));
         retained.map(|(ordinal, _)| ordinal).max()
     } else {
         // The StatefulSet may have been deleted before a scale-down had moved the master.
-        let master = now.seen.status.last_master.as_ref();
-        let master = master.and_then(|it| now.wanted.names.ordinal(&it.pod));
+        let master = now.observed.status.last_master.as_ref();
+        let master = master.and_then(|it| now.desired.names.ordinal(&it.pod));
         master.filter(|ordinal| {
             let is_left_out = now.live_data() <= Some(*ordinal) && !now.master_answers();
             is_left_out && claims(now).any(|(at, _)| at == *ordinal)
@@ -70,15 +70,15 @@ pub(crate) fn pods_needed(now: &Situation<'_>) -> u16 {
 }
 
 /// The ordinal at which a scale-up has to stop, and why: its pod's first sync would overwrite data that was never compared.
-pub(crate) fn scale_up_limit(now: &Situation<'_>) -> Option<(u16, String)> {
-    let recorded = now.seen.status.data_nodes.iter();
-    let recorded = recorded.filter_map(|node| now.wanted.names.ordinal(&node.pod));
+pub(crate) fn scale_up_limit(now: &GroupView<'_>) -> Option<(u16, String)> {
+    let recorded = now.observed.status.data_nodes.iter();
+    let recorded = recorded.filter_map(|server| now.desired.names.ordinal(&server.pod));
     let present = recorded.map(|it| it.saturating_add(1));
     let present = present.chain(now.live_data()).max();
-    let added = present.filter(|it| *it > 0 && !is_undecided(now))?..now.wanted.data;
+    let added = present.filter(|it| *it > 0 && !is_undecided(now))?..now.desired.data;
     let (ordinal, claim) = claims(now)
         .find(|(ordinal, claim)| added.contains(ordinal) && claim.inherited && !claim.superseded)?;
-    let (pod, claim) = (now.wanted.names.pod(ordinal), &claim.name);
+    let (pod, claim) = (now.desired.names.pod(ordinal), &claim.name);
     let why = format!(
         "{pod} would overwrite the retained PVC {claim}, whose data was never compared with the group's; if you \
          do not need that data, delete the PVC or run kubectl annotate pvc {claim} {SUPERSEDED}=true"
@@ -87,7 +87,7 @@ pub(crate) fn scale_up_limit(now: &Situation<'_>) -> Option<(u16, String)> {
 }
 
 /// Names the retained PVCs that a recreated group could not read, with the remedy.
-pub(crate) fn unread(now: &Situation<'_>) -> Option<String> {
+pub(crate) fn unread(now: &GroupView<'_>) -> Option<String> {
     let is_unread = |(ordinal, claim): &(u16, &ClaimFacts)| {
         let is_awaited = claim.inherited && is_undecided(now) && !is_passed_over(now, *ordinal);
         is_awaited && answering_pod(now, *ordinal).is_none()
@@ -103,13 +103,13 @@ pub(crate) fn unread(now: &Situation<'_>) -> Option<String> {
     })
 }
 
-fn answering_pod<'a>(now: &Situation<'a>, ordinal: u16) -> Option<&'a DataPod> {
-    let mut pods = now.seen.data.iter();
+fn answering_pod<'a>(now: &GroupView<'a>, ordinal: u16) -> Option<&'a DataPod> {
+    let mut pods = now.observed.data.iter();
     pods.find(|pod| pod.ordinal == ordinal && pod.answer.given().is_some())
 }
 
 /// Marks the PVCs that a scale-down leaves, and unmarks those that are in use again.
-pub(crate) fn marks(now: &Situation<'_>) -> Vec<Step> {
+pub(crate) fn marks(now: &GroupView<'_>) -> Vec<Step> {
     if !now.master_answers() && now.stage() != Some(FollowStage::Following) {
         return Vec::new();
     }
@@ -117,8 +117,8 @@ pub(crate) fn marks(now: &Situation<'_>) -> Vec<Step> {
     let mark = |(ordinal, claim): (u16, &ClaimFacts)| {
         let (pod, is_left) = (answering_pod(now, ordinal), ordinal >= staying);
         let (is_due, why) = if is_left {
-            let mut recorded = now.seen.status.data_nodes.iter();
-            let has_joined = recorded.any(|node| node.claim.as_ref() == Some(&claim.uid));
+            let mut recorded = now.observed.status.data_nodes.iter();
+            let has_joined = recorded.any(|server| server.claim.as_ref() == Some(&claim.uid));
             let is_known = !claim.inherited || has_joined || pod.is_some();
             (is_known && !claim.superseded, "is left by a scale-down")
         } else {

@@ -17,16 +17,16 @@ use super::{
 use crate::{
     api::MasterUpdateStrategy,
     controller::{
-        memory::Memory,
         observe::{DataPod, MainContainer},
         plan::{
             input::{
                 mode::Change,
-                view::{Situation, current_revision},
+                view::{GroupView, current_revision},
             },
             pods::{progress, shard},
             step::{Action, ApiRequest, Step, Target},
         },
+        state::ReconcileState,
     },
 };
 
@@ -66,18 +66,18 @@ impl Roll {
 
     /// The pod that is about to be replaced.
     #[must_use]
-    pub fn next<'a>(&self, now: &Situation<'a>) -> Option<&'a DataPod> {
+    pub fn next<'a>(&self, now: &GroupView<'a>) -> Option<&'a DataPod> {
         let Self::Step(step) = self else {
             return None;
         };
         if let Action::Api(ApiRequest::DeleteClaim(claim, _)) = &step.action {
-            let mut pods = now.seen.data.iter();
+            let mut pods = now.observed.data.iter();
             return pods.find(|pod| pod.facts.claim.as_ref() == Some(&claim.name));
         }
         let Action::Api(ApiRequest::DeletePod { uid, .. }) = &step.action else {
             return None;
         };
-        now.seen.data.iter().find(|pod| pod.facts.uid == *uid)
+        now.observed.data.iter().find(|pod| pod.facts.uid == *uid)
     }
 }
 
@@ -87,12 +87,12 @@ pub(crate) struct Supervised(pub(crate) String);
 
 /// Selects the next pod to replace, if any. `restarts` has the UIDs of pods that need a restart despite a current revision.
 pub(crate) fn select(
-    now: &Situation<'_>,
+    now: &GroupView<'_>,
     stateful_set: Option<&StatefulSet>,
     restarts: &BTreeSet<String>,
-    memory: &Memory,
+    state: &ReconcileState,
 ) -> Result<Roll, Supervised> {
-    let leaving = match leave(now, memory) {
+    let leaving = match leave(now, state) {
         Some(Roll::Waiting(why)) => Some(why),
         Some(leave) => return Ok(leave),
         None => None,
@@ -101,26 +101,26 @@ pub(crate) fn select(
         return Ok(Roll::Waiting(UPDATING.to_owned()));
     };
     let unclaimed = storage::first_without_claim(now);
-    let mut stale: Vec<&DataPod> = stale(now, revision, restarts)
+    let mut outdated: Vec<&DataPod> = stale(now, revision, restarts)
         .filter(|pod| unclaimed.is_none_or(|first| pod.ordinal <= first.ordinal))
         // What a pod waits for that is to leave may be one of these.
         .filter(|pod| leaving.is_none() || !pod.facts.ready)
         .collect();
-    if !now.may(Change::RollingUpdate) && !stale.is_empty() {
+    if !now.may(Change::RollingUpdate) && !outdated.is_empty() {
         return Ok(Roll::Waiting(PAUSED.to_owned()));
     }
-    let is_next_healthy = !stale.is_empty() && stale.iter().all(|pod| pod.facts.ready);
+    let is_next_healthy = !outdated.is_empty() && outdated.iter().all(|pod| pod.facts.ready);
     if let Some(why) = progress::hold(now).filter(|_| is_next_healthy) {
         return Ok(Roll::Waiting(why));
     }
-    if let Some(why) = shard::hold_updates(now, &mut stale) {
+    if let Some(why) = shard::hold_updates(now, &mut outdated) {
         return Ok(Roll::Waiting(why));
     }
     let master = now.master.map(|master| master.facts.uid.as_str());
     let is_master = |pod: &DataPod| Some(pod.facts.uid.as_str()) == master;
     // One that is to leave comes last: if it does not start, it holds up nobody who stays.
-    stale.sort_by_key(|pod| {
-        let is_extra = pod.ordinal >= now.wanted.data;
+    outdated.sort_by_key(|pod| {
+        let is_extra = pod.ordinal >= now.desired.data;
         (
             is_extra,
             is_master(pod),
@@ -129,7 +129,7 @@ pub(crate) fn select(
         )
     });
     let mut refusal = None;
-    for pod in &stale {
+    for pod in &outdated {
         match may_replace(now, pod, (revision, restarts)) {
             Ok(()) => {
                 let request = supervision(now).filter(|_| is_master(pod) && now.master_answers());
@@ -144,15 +144,15 @@ pub(crate) fn select(
     let Some((pod, why)) = refusal else {
         return Ok(unfinished(now));
     };
-    match (stale.as_slice(), now.master) {
-        ([last], Some(master)) if is_master(last) && now.wanted.data > 1 => {
+    match (outdated.as_slice(), now.master) {
+        ([last], Some(master)) if is_master(last) && now.desired.data > 1 => {
             let why = match unclaimed {
                 Some(_) => "the master's pod is the next to get a PVC",
                 None => "only the master's pod runs an outdated revision",
             };
             match supervision(now).filter(|_| may_hand_over(now, master).is_ok()) {
                 Some(request) => Err(request),
-                None => Ok(hand_over_if_allowed(now, master, memory, why)),
+                None => Ok(hand_over_if_allowed(now, master, state, why)),
             }
         }
         _ => Ok(Roll::Waiting(format!(
@@ -163,11 +163,12 @@ pub(crate) fn select(
 }
 
 /// What a user has to do once a supervised update has reached the master.
-fn supervision(now: &Situation<'_>) -> Option<Supervised> {
-    let is_supervised = now.wanted.pods.lifecycle.master_update == MasterUpdateStrategy::Supervised;
+fn supervision(now: &GroupView<'_>) -> Option<Supervised> {
+    let is_supervised =
+        now.desired.pods.lifecycle.master_update == MasterUpdateStrategy::Supervised;
     let master = &now.master.filter(|_| is_supervised)?.facts.name;
-    let command = if now.wanted.data > 1 {
-        format!("pipeline switchover {}", now.wanted.names.pipeline())
+    let command = if now.desired.data > 1 {
+        format!("pipeline switchover {}", now.desired.names.pipeline())
     } else {
         format!("delete pod {master}")
     };
@@ -178,10 +179,10 @@ fn supervision(now: &Situation<'_>) -> Option<Supervised> {
 
 /// The names of the pods that have yet to be replaced.
 #[must_use]
-pub fn pending(now: &Situation<'_>, restarts: &BTreeSet<String>) -> Vec<String> {
-    let stateful_set = now.seen.stateful_set(&now.wanted.names);
+pub fn pending(now: &GroupView<'_>, restarts: &BTreeSet<String>) -> Vec<String> {
+    let stateful_set = now.observed.stateful_set(&now.desired.names);
     let Some(revision) = stateful_set.and_then(current_revision) else {
-        return now.seen.status.pending_restart.clone();
+        return now.observed.status.pending_restart.clone();
     };
     let names = stale(now, revision, restarts).map(|pod| pod.facts.name.clone());
     names.collect::<BTreeSet<_>>().into_iter().collect()
@@ -189,11 +190,11 @@ pub fn pending(now: &Situation<'_>, restarts: &BTreeSet<String>) -> Vec<String> 
 
 /// The pods that are needed, and are of another revision, among the `restarts`, or held up by their volume.
 fn stale<'a>(
-    now: &Situation<'a>,
+    now: &GroupView<'a>,
     revision: &str,
     restarts: &BTreeSet<String>,
 ) -> impl Iterator<Item = &'a DataPod> {
-    let pods = now.seen.data.iter();
+    let pods = now.observed.data.iter();
     let is_stale = move |pod: &&DataPod| {
         let is_outdated = pod.facts.revision != revision || resize::is_marked(pod);
         (is_outdated && !resize::covers(now, pod))
@@ -202,11 +203,11 @@ fn stale<'a>(
     };
     pods.filter(is_stale)
         .filter(|pod| !pod.facts.terminating)
-        .filter(|pod| pod.ordinal < now.wanted.data || is_waited_for(now, pod))
+        .filter(|pod| pod.ordinal < now.desired.data || is_waited_for(now, pod))
 }
 
 /// Whether a pod that is to leave has to run first: there is no master, and its volume may have the newest data.
-fn is_waited_for(now: &Situation<'_>, pod: &DataPod) -> bool {
+fn is_waited_for(now: &GroupView<'_>, pod: &DataPod) -> bool {
     let is_down = pod.facts.main != MainContainer::Running && pod.facts.claim.is_some();
     is_down && pod.ordinal < now.holders_end() && !now.master_answers()
 }
@@ -216,26 +217,26 @@ fn is_waited_for(now: &Situation<'_>, pod: &DataPod) -> bool {
 /// A pod that is down without anybody who has its data shows first whether the revision can start
 /// at all, before the next one is tried.
 fn may_replace(
-    now: &Situation<'_>,
+    now: &GroupView<'_>,
     pod: &DataPod,
     (revision, restarts): (&str, &BTreeSet<String>),
 ) -> Result<(), String> {
     may_lose(now, pod)?;
     if storage::outdated_claim(now, pod).is_some_and(|claim| !claim.volume.is_blank) {
-        if now.wanted.data == 1 {
+        if now.desired.data == 1 {
             return Err(storage::ONLY_VOLUME.to_owned());
         }
         may_leave(now, pod.ordinal)?;
     }
     let is_on_trial = |other: &&DataPod| {
         // Whoever has to go itself shows nothing.
-        let is_extra = other.ordinal >= now.wanted.data && pod.ordinal < now.wanted.data;
+        let is_extra = other.ordinal >= now.desired.data && pod.ordinal < now.desired.data;
         let has_to_go = is_extra || other.facts.terminating || restarts.contains(&other.facts.uid);
         // Nor does one that no node has room for.
         let is_starting = other.answer.given().is_none() && other.facts.node.is_some();
         other.facts.revision == revision && is_starting && !has_to_go
     };
-    match now.seen.data.iter().find(is_on_trial) {
+    match now.observed.data.iter().find(is_on_trial) {
         Some(other) if pod.facts.main != MainContainer::NeverRan => Err(format!(
             "waiting for {} to start with the new revision",
             other.facts.name
@@ -245,7 +246,7 @@ fn may_replace(
 }
 
 /// Moves the master away from a pod that is being deleted or scaled away, or that its Service passes over.
-fn leave(now: &Situation<'_>, memory: &Memory) -> Option<Roll> {
+fn leave(now: &GroupView<'_>, state: &ReconcileState) -> Option<Roll> {
     let master = now.master?;
     if !now.has_majority() || !now.master_answers() {
         return None;
@@ -253,11 +254,11 @@ fn leave(now: &Situation<'_>, memory: &Memory) -> Option<Roll> {
     if !master.facts.terminating {
         if is_better_off_elsewhere(now, master) {
             let why = "the master's pod is not ready because of a sidecar or its kubelet";
-            return Some(hand_over_calmly(now, master, memory, why));
+            return Some(hand_over_calmly(now, master, state, why));
         }
         let why = "scaling down removes the master's pod";
-        let is_extra = master.ordinal >= now.wanted.data;
-        return is_extra.then(|| hand_over_if_allowed(now, master, memory, why));
+        let is_extra = master.ordinal >= now.desired.data;
+        return is_extra.then(|| hand_over_if_allowed(now, master, state, why));
     }
     // This pod goes in any case: any replica that has everything will do.
     let why = "the master's pod is being deleted";
@@ -266,38 +267,48 @@ fn leave(now: &Situation<'_>, memory: &Memory) -> Option<Roll> {
             "{why}, but no remaining replica is in sync"
         )));
     }
-    Some(hand_over(now, master, memory, why))
+    Some(hand_over(now, master, state, why))
 }
 
 /// Whether a master has lost its readiness through no fault of its server, so that the Dukes see no reason to replace it, while a
 /// replica keeps its own.
-fn is_better_off_elsewhere(now: &Situation<'_>, master: &DataPod) -> bool {
+fn is_better_off_elsewhere(now: &GroupView<'_>, master: &DataPod) -> bool {
     let is_steady =
-        |heir: &DataPod| heir.facts.ready && heir.facts.has_been_so_for(STEADY, now.seen.time);
-    now.wanted.pods.lifecycle.automatic_failover
+        |heir: &DataPod| heir.facts.ready && heir.facts.has_been_so_for(STEADY, now.observed.time);
+    now.desired.pods.lifecycle.automatic_failover
         && master.facts.hindrance.is_some()
-        && master.facts.has_been_so_for(UNREADY, now.seen.time)
+        && master.facts.has_been_so_for(UNREADY, now.observed.time)
         && heir(now).is_some_and(is_steady)
 }
 
-fn hand_over_if_allowed(now: &Situation<'_>, master: &DataPod, memory: &Memory, why: &str) -> Roll {
+fn hand_over_if_allowed(
+    now: &GroupView<'_>,
+    master: &DataPod,
+    state: &ReconcileState,
+    why: &str,
+) -> Roll {
     match may_hand_over(now, master) {
-        Ok(()) => hand_over_calmly(now, master, memory, why),
+        Ok(()) => hand_over_calmly(now, master, state, why),
         Err(refusal) => Roll::Waiting(format!("{why}, but {refusal}")),
     }
 }
 
 /// With growing pauses between attempts.
-fn hand_over_calmly(now: &Situation<'_>, master: &DataPod, memory: &Memory, why: &str) -> Roll {
-    match hand_over::pause(now, master, memory) {
+fn hand_over_calmly(
+    now: &GroupView<'_>,
+    master: &DataPod,
+    state: &ReconcileState,
+    why: &str,
+) -> Roll {
+    match hand_over::pause(now, master, state) {
         Some(pause) => Roll::Waiting(pause),
-        None => hand_over(now, master, memory, why),
+        None => hand_over(now, master, state, why),
     }
 }
 
 /// A replica that stays and has all data; the one that has been ready longest, if any is.
-fn heir<'a>(now: &Situation<'a>) -> Option<&'a DataPod> {
-    let staying = now.others().filter(|pod| pod.ordinal < now.wanted.data);
+fn heir<'a>(now: &GroupView<'a>) -> Option<&'a DataPod> {
+    let staying = now.others().filter(|pod| pod.ordinal < now.desired.data);
     staying
         .filter(|pod| now.says_in_sync(pod))
         .min_by_key(|pod| {
@@ -310,12 +321,12 @@ fn heir<'a>(now: &Situation<'a>) -> Option<&'a DataPod> {
         })
 }
 
-fn hand_over(now: &Situation<'_>, master: &DataPod, memory: &Memory, why: &str) -> Roll {
+fn hand_over(now: &GroupView<'_>, master: &DataPod, state: &ReconcileState, why: &str) -> Roll {
     // The Dukes do not know which of those on their lists are to leave, or out of their Services.
     let may_pick_leaver =
-        now.wanted.master.durability.is_confirmed() && scale::of_record(now) > now.wanted.data;
+        now.desired.master.durability.is_confirmed() && scale::of_record(now) > now.desired.data;
     let may_pick_hindered = now
-        .seen
+        .observed
         .data
         .iter()
         .any(|pod| pod.facts.hindrance.is_some());
@@ -326,7 +337,7 @@ fn hand_over(now: &Situation<'_>, master: &DataPod, memory: &Memory, why: &str) 
         now,
         master,
         heir.and_then(DataPod::address),
-        &memory.outcomes,
+        &state.outcomes,
         why,
     ) {
         Ok(step) => Roll::Step(step),
@@ -335,7 +346,7 @@ fn hand_over(now: &Situation<'_>, master: &DataPod, memory: &Memory, why: &str) 
 }
 
 /// Deletes a pod, but an outdated PVC first. Kubernetes keeps that until the pod is gone.
-fn replace(now: &Situation<'_>, pod: &DataPod, revision: &str) -> Roll {
+fn replace(now: &GroupView<'_>, pod: &DataPod, revision: &str) -> Roll {
     if let Some(claim) = storage::outdated_claim(now, pod).filter(|claim| !claim.leaving) {
         let why = format!("replacing {}, which does not match the spec", claim.name);
         let request = ApiRequest::DeleteClaim(
@@ -355,12 +366,12 @@ fn replace(now: &Situation<'_>, pod: &DataPod, revision: &str) -> Roll {
 }
 
 /// Pods that should not be there, or are on their way out.
-fn unfinished(now: &Situation<'_>) -> Roll {
+fn unfinished(now: &GroupView<'_>) -> Roll {
     let extra = now
-        .seen
+        .observed
         .data
         .iter()
-        .find(|pod| pod.ordinal >= now.wanted.data);
+        .find(|pod| pod.ordinal >= now.desired.data);
     let Some(pod) = extra else {
         return Roll::Done;
     };

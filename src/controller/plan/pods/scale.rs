@@ -12,46 +12,50 @@ use super::{
     storage,
 };
 use crate::controller::plan::{
-    input::view::Situation,
+    input::view::GroupView,
     step::{Action, Removal, Step},
 };
 
 /// Below which ordinal data pods may be followed and promoted; the master may whatever its ordinal.
 #[must_use]
-pub fn of_record(now: &Situation<'_>) -> u16 {
-    let wanted = now.wanted.data;
+pub fn of_record(now: &GroupView<'_>) -> u16 {
+    let desired = now.desired.data;
     let room = frees_room(now);
     match now.live_data() {
         // As long as somebody who stays lacks data, one who is to leave may have the only copy.
-        Some(live) if live > wanted && room.is_none() && those_who_stay_hold(now).is_err() => live,
-        Some(live) if live > wanted && now.wanted.master.durability.is_confirmed() => {
-            let is_last_one_missed = now.seen.status.data_nodes.len() > usize::from(live);
+        Some(live) if live > desired && room.is_none() && those_who_stay_hold(now).is_err() => live,
+        Some(live) if live > desired && now.desired.master.durability.is_confirmed() => {
+            let is_last_one_missed = now.observed.status.data_nodes.len() > usize::from(live);
             live.saturating_sub(u16::from(!is_last_one_missed))
         }
-        Some(_) | None => room.unwrap_or(wanted),
+        Some(_) | None => room.unwrap_or(desired),
     }
 }
 
 /// How many data pods the StatefulSet may have for the moment.
 #[must_use]
-pub fn data_now(now: &Situation<'_>) -> u16 {
-    let wanted = now.wanted.data;
+pub fn data_now(now: &GroupView<'_>) -> u16 {
+    let desired = now.desired.data;
     match now.live_data() {
-        Some(live) if live > wanted && waits(now).is_none() => live.saturating_sub(1),
-        Some(live) if live > wanted => live,
-        Some(_) | None => wanted,
+        Some(live) if live > desired && waits(now).is_none() => live.saturating_sub(1),
+        Some(live) if live > desired => live,
+        Some(_) | None => desired,
     }
 }
 
 /// Deletes a pod that has passed the gate and left the StatefulSet, if Kubernetes will not.
 ///
 /// Its controller removes no pod while it fails to create or update another one, which may be waiting for this pod's quota.
-pub(crate) fn remove_leftover(now: &Situation<'_>) -> Option<Step> {
-    let live = now.seen.stateful_set(&now.wanted.names)?.spec.replicas?;
+pub(crate) fn remove_leftover(now: &GroupView<'_>) -> Option<Step> {
+    let live = now
+        .observed
+        .stateful_set(&now.desired.names)?
+        .spec
+        .replicas?;
     let live = u16::try_from(live)
         .ok()
-        .filter(|it| *it >= now.wanted.data)?;
-    let mut pods = now.seen.data.iter();
+        .filter(|it| *it >= now.desired.data)?;
+    let mut pods = now.observed.data.iter();
     let pod = pods.rfind(|it| it.ordinal >= live && !it.facts.terminating)?;
     let is_stalled = pods.filter(|it| it.ordinal < live).count() < usize::from(live)
         || storage::first_without_claim(now).is_some_and(|it| it.ordinal < live);
@@ -69,15 +73,15 @@ pub(crate) fn remove_leftover(now: &Situation<'_>) -> Option<Step> {
 
 /// Why the highest ordinal does not leave yet, if one is to leave.
 #[must_use]
-pub fn waits(now: &Situation<'_>) -> Option<String> {
-    let live = now.live_data().filter(|live| *live > now.wanted.data)?;
+pub fn waits(now: &GroupView<'_>) -> Option<String> {
+    let live = now.live_data().filter(|live| *live > now.desired.data)?;
     let ordinal = live.saturating_sub(1);
     if let Err(why) = may_leave(now, ordinal) {
         let mut remaining = now
-            .seen
+            .observed
             .data
             .iter()
-            .filter(|pod| pod.ordinal < now.wanted.data);
+            .filter(|pod| pod.ordinal < now.desired.data);
         let unscheduled =
             remaining.find(|pod| pod.facts.node.is_none() && pod.facts.trouble.is_some());
         return Some(match unscheduled {
@@ -88,12 +92,12 @@ pub fn waits(now: &Situation<'_>) -> Option<String> {
             None => why,
         });
     }
-    let pod = now.seen.data.iter().find(|pod| pod.ordinal == ordinal);
+    let pod = now.observed.data.iter().find(|pod| pod.ordinal == ordinal);
     let address = pod?.address()?;
     let mut answering = now.answering().filter(|(duke, _)| !duke.facts.terminating);
     let knows = answering.find(|(_, report)| {
         let mut nodes = report.nodes.iter();
-        nodes.any(|node| node.address == address)
+        nodes.any(|server| server.address == address)
     })?;
     Some(format!("{} still monitors it", knows.0.facts.name))
 }

@@ -2,23 +2,23 @@
 
 use crate::controller::{
     observe::DataPod,
-    plan::input::{topology, view::Situation},
+    plan::input::{topology, view::GroupView},
 };
 
 const STEP_IS_OPEN: &str = "slots are being migrated";
 const AWAITS_TURN: &str = "waiting for this shard's turn; shards are updated one at a time";
 
 /// Refuses while the owner of some slots is uncertain.
-pub(crate) fn no_open_step(now: &Situation<'_>) -> Result<(), String> {
-    match now.wanted.shard.as_ref().and_then(|it| it.step.as_ref()) {
+pub(crate) fn no_open_step(now: &GroupView<'_>) -> Result<(), String> {
+    match now.desired.shard.as_ref().and_then(|it| it.step.as_ref()) {
         Some(_) => Err(STEP_IS_OPEN.to_owned()),
         None => Ok(()),
     }
 }
 
 /// Whether the pods other than `leaving` could take over, so that the whole cluster would follow them.
-pub(crate) fn may_disrupt(now: &Situation<'_>, leaving: Option<&DataPod>) -> Result<(), String> {
-    if now.wanted.shard.is_none() || now.is_following() {
+pub(crate) fn may_disrupt(now: &GroupView<'_>, leaving: Option<&DataPod>) -> Result<(), String> {
+    if now.desired.shard.is_none() || now.is_following() {
         return Ok(());
     }
     no_open_step(now)?;
@@ -37,8 +37,8 @@ pub(crate) fn may_disrupt(now: &Situation<'_>, leaving: Option<&DataPod>) -> Res
 }
 
 /// Removes the ready pods from those to replace while another shard has its turn. Returns why, if none is left.
-pub(crate) fn hold_updates(now: &Situation<'_>, stale: &mut Vec<&DataPod>) -> Option<String> {
-    if now.wanted.shard.as_ref()?.may_update || stale.is_empty() {
+pub(crate) fn hold_updates(now: &GroupView<'_>, stale: &mut Vec<&DataPod>) -> Option<String> {
+    if now.desired.shard.as_ref()?.may_update || stale.is_empty() {
         return None;
     }
     stale.retain(|pod| !pod.facts.ready);

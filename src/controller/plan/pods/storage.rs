@@ -8,7 +8,7 @@ use crate::{
     controller::{
         observe::{ClaimFacts, DataPod},
         plan::{
-            input::view::Situation,
+            input::view::GroupView,
             step::{ApiRequest, Step, Target},
         },
     },
@@ -25,14 +25,14 @@ pub(super) const ONLINE_EXPANSION: SignedDuration = SignedDuration::from_mins(2)
 const CACHE_DELAY: SignedDuration = SignedDuration::from_secs(15);
 
 /// The PVC that a pod mounts.
-pub(super) fn claim_of<'a>(now: &Situation<'a>, pod: &DataPod) -> Option<&'a ClaimFacts> {
-    let claim = now.seen.claims.get(&pod.ordinal);
+pub(super) fn claim_of<'a>(now: &GroupView<'a>, pod: &DataPod) -> Option<&'a ClaimFacts> {
+    let claim = now.observed.claims.get(&pod.ordinal);
     claim.filter(|claim| pod.facts.claim.as_ref() == Some(&claim.name))
 }
 
 /// The PVCs of the desired pods, whether or not these exist.
-pub(super) fn claims<'a>(now: &Situation<'a>) -> impl Iterator<Item = &'a ClaimFacts> + use<'a> {
-    let all = now.seen.claims.range(..now.wanted.data);
+pub(super) fn claims<'a>(now: &GroupView<'a>) -> impl Iterator<Item = &'a ClaimFacts> + use<'a> {
+    let all = now.observed.claims.range(..now.desired.data);
     all.map(|(_, claim)| claim)
         .filter(|claim| claim.volume.has_template_name)
 }
@@ -40,13 +40,13 @@ pub(super) fn claims<'a>(now: &Situation<'a>) -> impl Iterator<Item = &'a ClaimF
 /// Whether a PVC comes from an earlier claim template and cannot be adapted.
 ///
 /// A differing class counts only after a change of the spec: users may have supplied PVCs of another class on purpose.
-fn is_outdated(now: &Situation<'_>, claim: &ClaimFacts) -> bool {
-    let live = now.seen.stateful_set(&now.wanted.names);
+fn is_outdated(now: &GroupView<'_>, claim: &ClaimFacts) -> bool {
+    let live = now.observed.stateful_set(&now.desired.names);
     let Some(recreated) = live.and_then(|it| it.metadata.creation_timestamp.as_ref()) else {
         return false;
     };
     let volume = &claim.volume;
-    let target = now.seen.status.target_storage_class.as_ref();
+    let target = now.observed.status.target_storage_class.as_ref();
     let target = target.filter(|class| live.and_then(template::class) == Some(*class));
     let has_other_class = target.is_some() && volume.class.as_ref() != target;
     let is_abandoned = volume.is_blank && !claim.inherited;
@@ -56,17 +56,17 @@ fn is_outdated(now: &Situation<'_>, claim: &ClaimFacts) -> bool {
 }
 
 /// The pod's PVC, if it has to be replaced together with the pod.
-pub(crate) fn outdated_claim<'a>(now: &Situation<'a>, pod: &DataPod) -> Option<&'a ClaimFacts> {
+pub(crate) fn outdated_claim<'a>(now: &GroupView<'a>, pod: &DataPod) -> Option<&'a ClaimFacts> {
     claim_of(now, pod).filter(|claim| is_outdated(now, claim))
 }
 
 /// The pod's PVC, if it is being deleted and not because the operator replaces it.
-pub(crate) fn deleted_claim<'a>(now: &Situation<'a>, pod: &DataPod) -> Option<&'a ClaimFacts> {
+pub(crate) fn deleted_claim<'a>(now: &GroupView<'a>, pod: &DataPod) -> Option<&'a ClaimFacts> {
     claim_of(now, pod).filter(|claim| claim.leaving && !is_outdated(now, claim))
 }
 
 /// Why its volume requires a new pod, if it does.
-pub(crate) fn why_replace(now: &Situation<'_>, pod: &DataPod) -> Option<&'static str> {
+pub(crate) fn why_replace(now: &GroupView<'_>, pod: &DataPod) -> Option<&'static str> {
     if outdated_claim(now, pod).is_some() || has_lost_claim(now, pod) {
         return Some("it needs a new PVC");
     }
@@ -74,53 +74,58 @@ pub(crate) fn why_replace(now: &Situation<'_>, pod: &DataPod) -> Option<&'static
 }
 
 /// An unscheduled pod does not protect its PVC, and the StatefulSet controller does not watch PVCs.
-fn has_lost_claim(now: &Situation<'_>, pod: &DataPod) -> bool {
+fn has_lost_claim(now: &GroupView<'_>, pod: &DataPod) -> bool {
     let facts = &pod.facts;
-    let is_old = |created| now.seen.time.duration_since(created) >= CACHE_DELAY;
+    let is_old = |created| now.observed.time.duration_since(created) >= CACHE_DELAY;
     let is_missing = facts.claim.is_some() && claim_of(now, pod).is_none();
     is_missing && facts.node.is_none() && facts.created.is_some_and(is_old)
 }
 
 /// Whether the pod has to restart because its driver grows a file system only when mounting it. One restart is tried.
-fn needs_remount(now: &Situation<'_>, pod: &DataPod) -> bool {
+fn needs_remount(now: &GroupView<'_>, pod: &DataPod) -> bool {
     let volume = claim_of(now, pod).map(|claim| &claim.volume);
-    let requested = volume.filter(|it| it.request.is_some() && it.request == wanted_size(now));
+    let requested = volume.filter(|it| it.request.is_some() && it.request == desired_size(now));
     let since = requested.and_then(|volume| volume.awaits_mount_since);
     since.is_some_and(|since| {
-        now.seen.time.duration_since(since) >= ONLINE_EXPANSION && pod.facts.created <= Some(since)
+        now.observed.time.duration_since(since) >= ONLINE_EXPANSION
+            && pod.facts.created <= Some(since)
     })
 }
 
 /// The lowest pod that still uses an `emptyDir` although its StatefulSet has a claim template.
 ///
 /// Kubernetes' controller fails at that pod and may not create higher ones, so the rolling update has to replace it next.
-pub(crate) fn first_without_claim<'a>(now: &Situation<'a>) -> Option<&'a DataPod> {
-    template::claim(now.seen.stateful_set(&now.wanted.names)?)?;
-    now.seen.data.iter().find(|pod| pod.facts.claim.is_none())
+pub(crate) fn first_without_claim<'a>(now: &GroupView<'a>) -> Option<&'a DataPod> {
+    template::claim(now.observed.stateful_set(&now.desired.names)?)?;
+    now.observed
+        .data
+        .iter()
+        .find(|pod| pod.facts.claim.is_none())
 }
 
-pub(super) fn wanted_size(now: &Situation<'_>) -> Option<u64> {
-    quantity::bytes(&Quantity(now.wanted.pods.lifecycle.volume_size.clone()?))
+pub(super) fn desired_size(now: &GroupView<'_>) -> Option<u64> {
+    quantity::bytes(&Quantity(now.desired.pods.lifecycle.volume_size.clone()?))
 }
 
 /// The bound PVCs that stay and are smaller than the spec asks.
-fn undersized<'a>(now: &Situation<'a>) -> impl Iterator<Item = &'a ClaimFacts> {
+fn undersized<'a>(now: &GroupView<'a>) -> impl Iterator<Item = &'a ClaimFacts> {
     claims(now).filter(|claim| {
         let capacity = claim.volume.capacity;
         let stays = !claim.leaving && !is_outdated(now, claim);
-        stays && capacity.is_some() && capacity < wanted_size(now)
+        stays && capacity.is_some() && capacity < desired_size(now)
     })
 }
 
 /// The requests for larger volumes. A request that the driver could not satisfy also follows the spec downwards.
-pub(crate) fn expansions(now: &Situation<'_>, is_interim: bool) -> Vec<Step> {
-    let wanted = wanted_size(now);
+pub(crate) fn expansions(now: &GroupView<'_>, is_interim: bool) -> Vec<Step> {
+    let desired = desired_size(now);
     let expand = |claim: &ClaimFacts| {
         let (size, volume) = (
-            now.wanted.pods.lifecycle.volume_size.clone()?,
+            now.desired.pods.lifecycle.volume_size.clone()?,
             &claim.volume,
         );
-        let is_due = volume.request < wanted || (volume.request > wanted && volume.error.is_some());
+        let is_due =
+            volume.request < desired || (volume.request > desired && volume.error.is_some());
         let why = format!("expanding {} to {size}", claim.name);
         is_due
             .then(|| ApiRequest::ExpandClaim(Target::new(&claim.name, &claim.uid), size).step(why))
@@ -131,9 +136,9 @@ pub(crate) fn expansions(now: &Situation<'_>, is_interim: bool) -> Vec<Step> {
 }
 
 /// What keeps a change of the volumes from completing, with the remedy.
-pub(crate) fn obstacle(now: &Situation<'_>) -> Option<(Reason, String)> {
+pub(crate) fn obstacle(now: &GroupView<'_>) -> Option<(Reason, String)> {
     let holds_data = |claim: &ClaimFacts| is_outdated(now, claim) && !claim.volume.is_blank;
-    if now.wanted.data == 1 && claims(now).any(holds_data) {
+    if now.desired.data == 1 && claims(now).any(holds_data) {
         return Some((Reason::Blocked, ONLY_VOLUME.to_owned()));
     }
     let failed = undersized(now).find_map(|claim| {
@@ -146,9 +151,9 @@ pub(crate) fn obstacle(now: &Situation<'_>) -> Option<(Reason, String)> {
     });
     let message = failed.or_else(|| {
         let first = first_without_claim(now).filter(|pod| !pod.facts.terminating)?;
-        let is_missing = |ordinal: &u16| now.seen.data.iter().all(|pod| pod.ordinal != *ordinal);
-        let missing = (first.ordinal..now.wanted.data).find(is_missing)?;
-        let (missing, first) = (now.wanted.names.pod(missing), &first.facts.name);
+        let is_missing = |ordinal: &u16| now.observed.data.iter().all(|pod| pod.ordinal != *ordinal);
+        let missing = (first.ordinal..now.desired.data).find(is_missing)?;
+        let (missing, first) = (now.desired.names.pod(missing), &first.facts.name);
         Some(format!(
             "Kubernetes does not create {missing} while {first} has no PVC; check that another pod is in sync, then delete \
              the pod {first}"
@@ -169,15 +174,15 @@ pub(super) fn explained(error: &str) -> String {
 }
 
 /// The expansion that is under way.
-pub(crate) fn progress(now: &Situation<'_>) -> Option<(Reason, String)> {
+pub(crate) fn progress(now: &GroupView<'_>) -> Option<(Reason, String)> {
     let name = &undersized(now).next()?.name;
     let message = format!("waiting for the storage driver to expand {name}");
     Some((Reason::ExpandingVolumes, message))
 }
 
 /// The capacity of the smallest volume as a quantity, which is zero until one is bound.
-pub(crate) fn size(now: &Situation<'_>) -> Option<String> {
-    now.wanted.pods.lifecycle.volume_size.as_ref()?;
+pub(crate) fn size(now: &GroupView<'_>) -> Option<String> {
+    now.desired.pods.lifecycle.volume_size.as_ref()?;
     let smallest = claims(now).filter_map(|claim| claim.volume.capacity).min();
     Some(spelled(smallest.unwrap_or(0)))
 }

@@ -15,12 +15,12 @@ use super::storage;
 use crate::{
     api::{Reason, label::Component},
     controller::{
-        memory::PodsState,
         observe::DataPod,
         plan::{
-            input::view::{Situation, current_revision},
+            input::view::{GroupView, current_revision},
             step::{ApiRequest, Step, Target},
         },
+        state::PodsState,
     },
     kubernetes::admission::{Obstacle, Trial, Verdict},
 };
@@ -54,13 +54,13 @@ impl Hold {
 ///
 /// A policy may admit pods only from Kubernetes' controllers. Its denial is ignored if the running template gets it too.
 pub(crate) fn check(
-    now: &Situation<'_>,
+    now: &GroupView<'_>,
     (trial, subject): (Trial, &str),
     state: &mut PodsState,
     steps: &mut Vec<Step>,
 ) -> Option<Hold> {
     let mut verdict_of = |trial: &Trial| {
-        let (verdict, is_due) = state.admissions.read(&trial.key, now.seen.at);
+        let (verdict, is_due) = state.admissions.read(&trial.key, now.observed.at);
         if is_due {
             let why = format!("checking the admission of {subject}");
             let target = Target::new(&trial.pod.name_any(), "");
@@ -88,14 +88,14 @@ fn is_denied_by_policy(verdict: &Verdict) -> bool {
 }
 
 /// The same trial with the live template. A rolling update has already changed that, so the server image is a running pod's.
-fn as_running(now: &Situation<'_>, trial: &Trial) -> Option<Trial> {
+fn as_running(now: &GroupView<'_>, trial: &Trial) -> Option<Trial> {
     let key = format!("{} as running", trial.key);
     if trial.pod.name_any() == trial_duke(now) {
         // A Duke that is only rescheduled has no update that would justify the risk.
         return of_dukes(now, now.deployment()?, key).filter(|it| it.pod != trial.pod);
     }
-    let mut running = of_data(now, now.seen.stateful_set(&now.wanted.names)?, key)?;
-    let mut pods = now.seen.data.iter().map(|pod| &pod.facts);
+    let mut running = of_data(now, now.observed.stateful_set(&now.desired.names)?, key)?;
+    let mut pods = now.observed.data.iter().map(|pod| &pod.facts);
     let old = pods.find(|it| it.is_running() && trial.replaced.contains(&it.name));
     let mut containers = running.pod.spec.as_mut()?.containers.iter_mut();
     let server = containers.find(|it| it.name == Component::Data.as_str());
@@ -105,17 +105,17 @@ fn as_running(now: &Situation<'_>, trial: &Trial) -> Option<Trial> {
     Some(running)
 }
 
-fn trial_duke(now: &Situation<'_>) -> String {
-    format!("{}-dry-run", now.wanted.names.duke())
+fn trial_duke(now: &GroupView<'_>) -> String {
+    format!("{}-dry-run", now.desired.names.duke())
 }
 
 /// The trial for replacing one data pod from the live StatefulSet, with its PVC if it needs a new one.
-pub(crate) fn of_pod(now: &Situation<'_>, pod: &DataPod) -> Option<Trial> {
-    let live = now.seen.stateful_set(&now.wanted.names)?;
+pub(crate) fn of_pod(now: &GroupView<'_>, pod: &DataPod) -> Option<Trial> {
+    let live = now.observed.stateful_set(&now.desired.names)?;
     let key = format!("{} {}", pod.facts.uid, current_revision(live)?);
     let needs_claim = storage::outdated_claim(now, pod).is_some()
         || now
-            .seen
+            .observed
             .claims
             .get(&pod.ordinal)
             .is_none_or(|it| it.leaving);
@@ -127,10 +127,10 @@ pub(crate) fn of_pod(now: &Situation<'_>, pod: &DataPod) -> Option<Trial> {
 }
 
 /// The trial for replacing all data pods that stay.
-pub(crate) fn of_data(now: &Situation<'_>, set: &StatefulSet, key: String) -> Option<Trial> {
+pub(crate) fn of_data(now: &GroupView<'_>, set: &StatefulSet, key: String) -> Option<Trial> {
     // With an unused name, the API server returns the pod as admission has changed it.
     let ordinal = now.holders_end();
-    let name = now.wanted.names.pod(ordinal);
+    let name = now.desired.names.pod(ordinal);
     let mut pod = pod_from(&set.spec.template, &name, set.controller_owner_ref(&()))?;
     let labels = [
         ("statefulset.kubernetes.io/pod-name", name.clone()),
@@ -153,26 +153,26 @@ pub(crate) fn of_data(now: &Situation<'_>, set: &StatefulSet, key: String) -> Op
     }
     spec.hostname = Some(name);
     spec.subdomain.clone_from(&set.spec.service_name);
-    let staying = 0..now.live_data()?.min(now.wanted.data);
+    let staying = 0..now.live_data()?.min(now.desired.data);
     Some(Trial {
         key,
         pod,
-        replaced: staying.map(|it| now.wanted.names.pod(it)).collect(),
+        replaced: staying.map(|it| now.desired.names.pod(it)).collect(),
         claim: None,
     })
 }
 
 /// The trial for replacing all Dukes.
-pub(crate) fn of_dukes(now: &Situation<'_>, dukes: &Deployment, key: String) -> Option<Trial> {
+pub(crate) fn of_dukes(now: &GroupView<'_>, dukes: &Deployment, key: String) -> Option<Trial> {
     let name = trial_duke(now);
     let mut replaced: Vec<_> = now
-        .seen
+        .observed
         .dukes
         .iter()
         .map(|it| it.facts.name.clone())
         .collect();
     let live = now.deployment()?.spec.replicas.unwrap_or(0).unsigned_abs();
-    let count = usize::try_from(live.min(now.wanted.dukes)).ok()?;
+    let count = usize::try_from(live.min(now.desired.dukes)).ok()?;
     // A Duke that is missing for the moment needs its room too.
     replaced.resize(replaced.len().max(count), name.clone());
     Some(Trial {

@@ -5,7 +5,7 @@ use crate::{
         ConditionStatus, ConditionType, FollowStage, PipelineStatus, Reason, Verdict,
         condition::{self, Kinds, Role, Rule},
     },
-    controller::plan::input::{mode::Activity, view::Situation},
+    controller::plan::input::{mode::Activity, view::GroupView},
 };
 
 /// `status` already has this plan's other fields.
@@ -29,11 +29,11 @@ fn rule(kind: ConditionType, activity: Activity, status: &PipelineStatus) -> Rul
 /// Writes either the summaries or the other conditions that apply in the mode, and returns their verdicts.
 pub(super) fn write(
     status: &mut PipelineStatus,
-    now: &Situation<'_>,
+    now: &GroupView<'_>,
     mut verdicts: Vec<Verdict>,
     are_summaries: bool,
 ) -> Vec<Verdict> {
-    let (generation, time) = (now.seen.spec_generation, now.seen.time);
+    let (generation, time) = (now.observed.spec_generation, now.observed.time);
     let is_due = |kind: &ConditionType| (kind.row().role == Role::Summary) == are_summaries;
     for kind in ConditionType::of_pipeline().filter(is_due) {
         let has_verdict = verdicts.iter().any(|it| it.kind == kind);

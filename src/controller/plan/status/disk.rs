@@ -5,13 +5,13 @@ use std::time::Duration;
 use crate::{
     api::Reason,
     controller::{
-        memory::Memory,
         observe::{DataPod, incident::Incident},
         plan::{
             config::sizing::mebibytes,
-            input::{remedy, view::Situation},
+            input::{remedy, view::GroupView},
             pods::storage,
         },
+        state::ReconcileState,
     },
 };
 
@@ -23,15 +23,15 @@ const EVICTION_PERCENT: u64 = 15;
 const RELEVANT: Duration = Duration::from_mins(5);
 
 /// The servers that cannot write their data, with the error and the remedy. Those with the first one's error are named.
-pub(super) fn full(now: &Situation<'_>, memory: &Memory) -> Option<String> {
+pub(super) fn full(now: &GroupView<'_>, state: &ReconcileState) -> Option<String> {
     let error = |pod: &DataPod| {
         let kinds = [Incident::DiskFull, Incident::WriteFailed];
-        memory
+        state
             .observations
             .incidents
-            .latest(pod, &kinds, RELEVANT, now.seen.at)
+            .latest(pod, &kinds, RELEVANT, now.observed.at)
     };
-    let first = error(now.seen.data.iter().find(|pod| now.cannot_write(pod))?);
+    let first = error(now.observed.data.iter().find(|pod| now.cannot_write(pod))?);
     let (pods, remedy) = with_remedy(now, |pod| now.cannot_write(pod) && error(pod) == first)?;
     let what = format!("{pods} cannot write its data to disk and may reject writes");
     Some(match first {
@@ -42,11 +42,11 @@ pub(super) fn full(now: &Situation<'_>, memory: &Memory) -> Option<String> {
 }
 
 /// The servers that will soon fail to write their data, with the remedy.
-pub(super) fn low(now: &Situation<'_>, memory: &Memory) -> Option<String> {
-    let mut conditions = now.seen.status.conditions.iter();
+pub(super) fn low(now: &GroupView<'_>, state: &ReconcileState) -> Option<String> {
+    let mut conditions = now.observed.status.conditions.iter();
     let is_reported = conditions.any(|it| it.reason == Reason::DiskLow.as_str());
     let is_low = |pod: &DataPod, reserved_percent: u64| {
-        let found = memory
+        let found = state
             .observations
             .incidents
             .disk(pod)
@@ -65,7 +65,7 @@ pub(super) fn low(now: &Situation<'_>, memory: &Memory) -> Option<String> {
         })
     };
     let is_on_disk = now
-        .wanted
+        .desired
         .config
         .sizing
         .as_ref()
@@ -87,8 +87,8 @@ pub(super) fn low(now: &Situation<'_>, memory: &Memory) -> Option<String> {
 }
 
 /// A limit on an `emptyDir` does not show in its file system. All pods reach it together, and the kubelet then evicts them.
-fn near_eviction(now: &Situation<'_>, is_reported: bool) -> Option<String> {
-    let limit = now.wanted.config.sizing.as_ref()?.disk?;
+fn near_eviction(now: &GroupView<'_>, is_reported: bool) -> Option<String> {
+    let limit = now.desired.config.sizing.as_ref()?.disk?;
     let dataset = now.servers().map(|(_, it)| it.usage.dataset).max()?;
     let needed = dataset * 2 + if is_reported { dataset / 2 } else { 0 };
     (needed > limit).then(|| {
@@ -101,10 +101,10 @@ fn near_eviction(now: &Situation<'_>, is_reported: bool) -> Option<String> {
 }
 
 fn with_remedy(
-    now: &Situation<'_>,
+    now: &GroupView<'_>,
     is_affected: impl Fn(&&DataPod) -> bool,
 ) -> Option<(String, String)> {
-    let pods: Vec<_> = now.seen.data.iter().filter(is_affected).collect();
+    let pods: Vec<_> = now.observed.data.iter().filter(is_affected).collect();
     let remedy = more_space(now, pods.first()?);
     let names: Vec<&str> = pods.iter().map(|it| it.facts.name.as_str()).collect();
     let each = if names.len() > 1 { "each of " } else { "" };
@@ -112,13 +112,13 @@ fn with_remedy(
 }
 
 /// How to give a pod's data directory more space. Only an `emptyDir` in memory has a file system as large as its limit.
-pub(super) fn more_space(now: &Situation<'_>, pod: &DataPod) -> String {
+pub(super) fn more_space(now: &GroupView<'_>, pod: &DataPod) -> String {
     if pod.facts.claim.is_some() {
-        let claim = now.seen.claims.get(&pod.ordinal);
-        let more = remedy::more_storage(now.wanted, claim.and_then(|it| it.volume.capacity));
+        let claim = now.observed.claims.get(&pod.ordinal);
+        let more = remedy::more_storage(now.desired, claim.and_then(|it| it.volume.capacity));
         format!("{more}, or free space in /data")
     } else if now
-        .wanted
+        .desired
         .config
         .sizing
         .as_ref()
@@ -131,15 +131,15 @@ pub(super) fn more_space(now: &Situation<'_>, pod: &DataPod) -> String {
 }
 
 /// The PVCs that a user has deleted under running pods, with the remedy.
-pub(super) fn deleted(now: &Situation<'_>) -> Option<String> {
+pub(super) fn deleted(now: &GroupView<'_>) -> Option<String> {
     let pods = now
-        .seen
+        .observed
         .data
         .iter()
-        .filter(|pod| pod.facts.is_living() && pod.ordinal < now.wanted.data);
+        .filter(|pod| pod.facts.is_living() && pod.ordinal < now.desired.data);
     let claims = pods.filter_map(|pod| storage::deleted_claim(now, pod));
     let claims: Vec<&str> = claims.map(|claim| claim.name.as_str()).collect();
-    let first = if now.wanted.data == 1 && now.wanted.pods.one_pod.is_none() {
+    let first = if now.desired.data == 1 && now.desired.pods.one_pod.is_none() {
         "set spec.pipeline.replicas to 2 and "
     } else {
         ""
@@ -149,7 +149,7 @@ pub(super) fn deleted(now: &Situation<'_>) -> Option<String> {
             "Kubernetes deletes the data on {} as soon as the pod stops, because the PVC was deleted; {first}run kubectl \
              pipeline restart {} to move the pods to new PVCs one at a time",
             claims.join(", "),
-            now.wanted.names.pipeline()
+            now.desired.names.pipeline()
         )
     })
 }

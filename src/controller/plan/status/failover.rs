@@ -15,9 +15,9 @@ use jiff::{SignedDuration, Timestamp};
 use crate::{
     api::{FailoverKind, LastMaster, PipelineStatus, Timings, label},
     controller::{
-        memory::{Memory, StatusState},
         observe::{DataPod, MainContainer},
-        plan::input::view::Situation,
+        plan::input::view::GroupView,
+        state::{ReconcileState, StatusState},
     },
     redis_client::duke::DukeReport,
 };
@@ -40,20 +40,20 @@ pub(super) fn is_freshly_moved(status: &PipelineStatus, time: Timestamp) -> bool
 
 /// What the change from `former` to the pod `to` came from, and the sentence that says so.
 pub(super) fn origin(
-    now: &Situation<'_>,
-    memory: &Memory,
+    now: &GroupView<'_>,
+    state: &ReconcileState,
     former: &LastMaster,
     to: &str,
 ) -> (FailoverKind, String) {
-    ordered(now, memory, former, to).map_or_else(
-        || observed(now, memory, former),
+    ordered(now, state, former, to).map_or_else(
+        || observed(now, state, former),
         |why| (FailoverKind::Order, why),
     )
 }
 
 /// Adds to the newest change what the Dukes tell of it, as soon as they do: the one that led it how it came about, all others
 /// what the former master had when it came back.
-pub(super) fn add_account(status: &mut PipelineStatus, now: &Situation<'_>) {
+pub(super) fn add_account(status: &mut PipelineStatus, now: &GroupView<'_>) {
     let epoch = status.epoch;
     let last = status.failovers.first_mut();
     let Some(last) = last.filter(|last| Some(last.epoch) == epoch) else {
@@ -90,27 +90,36 @@ fn timings(stages: &BTreeMap<String, u64>) -> Timings {
 }
 
 /// Who asked for it, if that is known.
-fn ordered(now: &Situation<'_>, memory: &Memory, former: &LastMaster, to: &str) -> Option<String> {
-    let taken = memory.outcomes.accepted_move.as_ref().filter(|taken| {
-        let age = now.seen.at.saturating_duration_since(taken.at);
+fn ordered(
+    now: &GroupView<'_>,
+    state: &ReconcileState,
+    former: &LastMaster,
+    to: &str,
+) -> Option<String> {
+    let taken = state.outcomes.accepted_move.as_ref().filter(|taken| {
+        let age = now.observed.at.saturating_duration_since(taken.at);
         taken.from.to_string() == former.address && age < ORDER_LIFE
     });
     if let Some(taken) = taken {
         return Some(taken.why.clone());
     }
-    let order = now.seen.switchover.as_deref().map(str::trim);
+    let order = now.observed.switchover.as_deref().map(str::trim);
     (order == Some(to)).then(|| format!("requested by {}", label::SWITCHOVER_TO))
 }
 
 /// What has become of the former master.
-fn observed(now: &Situation<'_>, memory: &Memory, former: &LastMaster) -> (FailoverKind, String) {
+fn observed(
+    now: &GroupView<'_>,
+    state: &ReconcileState,
+    former: &LastMaster,
+) -> (FailoverKind, String) {
     let name = &former.pod;
     let at_its_address = |pod: &&DataPod| {
         let address = pod.address().map(|address| address.to_string());
         pod.facts.name == *name && address.as_ref() == Some(&former.address)
     };
-    let Some(pod) = now.seen.data.iter().find(at_its_address) else {
-        return vanished(now, memory, former);
+    let Some(pod) = now.observed.data.iter().find(at_its_address) else {
+        return vanished(now, state, former);
     };
     if pod.facts.terminating {
         return (FailoverKind::Order, format!("{name} was being stopped"));
@@ -120,7 +129,7 @@ fn observed(now: &Situation<'_>, memory: &Memory, former: &LastMaster) -> (Failo
     }
     let out_of_reach = now.remembering().any(|(_, report)| {
         let mut nodes = report.nodes.iter();
-        nodes.any(|node| node.address.to_string() == former.address && !node.up)
+        nodes.any(|server| server.address.to_string() == former.address && !server.up)
     });
     if out_of_reach {
         return (
@@ -134,8 +143,8 @@ fn observed(now: &Situation<'_>, memory: &Memory, former: &LastMaster) -> (Failo
 
 /// Keeps in mind that the recorded master lives. Whoever takes its place is not kept before it is recorded, too: until
 /// then it has to be told what became of the one before.
-pub(crate) fn remember(now: &Situation<'_>, state: &mut StatusState) {
-    let recorded = now.seen.status.last_master.as_ref();
+pub(crate) fn remember(now: &GroupView<'_>, state: &mut StatusState) {
+    let recorded = now.observed.status.last_master.as_ref();
     let is_recorded =
         |address: &SocketAddr| recorded.is_some_and(|last| last.address == address.to_string());
     let living = now.master.filter(|pod| pod.facts.is_living());
@@ -145,16 +154,20 @@ pub(crate) fn remember(now: &Situation<'_>, state: &mut StatusState) {
 }
 
 /// Of a master whose pod is gone.
-fn vanished(now: &Situation<'_>, memory: &Memory, former: &LastMaster) -> (FailoverKind, String) {
-    let (name, recorded) = (&former.pod, &now.seen.status.data_nodes);
+fn vanished(
+    now: &GroupView<'_>,
+    state: &ReconcileState,
+    former: &LastMaster,
+) -> (FailoverKind, String) {
+    let (name, recorded) = (&former.pod, &now.observed.status.data_nodes);
     let uid = recorded
         .iter()
-        .find(|node| node.address == former.address)
-        .map(|node| &node.uid);
-    if uid.is_some_and(|uid| now.seen.ended.contains(uid)) {
+        .find(|server| server.address == former.address)
+        .map(|server| &server.uid);
+    if uid.is_some_and(|uid| now.observed.ended.contains(uid)) {
         return (FailoverKind::Order, format!("{name} was stopped"));
     }
-    let living = memory
+    let living = state
         .status
         .living_master
         .map(|address| address.to_string());

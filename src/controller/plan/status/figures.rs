@@ -5,7 +5,7 @@ use pipeline_mover_api::{archive, link};
 
 use crate::{
     api::mover::Task,
-    controller::plan::input::{mode::Activity, view::Situation},
+    controller::plan::input::{mode::Activity, view::GroupView},
     render::tls::Bundle,
 };
 
@@ -28,7 +28,7 @@ pub struct Figures {
 
 impl Figures {
     /// The figures for the metrics. A hibernating group wants no pods, so that no alert fires.
-    pub(crate) fn reported(now: &Situation<'_>) -> Self {
+    pub(crate) fn reported(now: &GroupView<'_>) -> Self {
         if now.mode().activity == Activity::Hibernating {
             Self::default()
         } else {
@@ -38,14 +38,14 @@ impl Figures {
 
     /// Reads them off what was seen and what is wanted.
     #[must_use]
-    pub fn of(now: &Situation<'_>) -> Self {
-        let encryption = now.wanted.config.encryption.as_ref();
+    pub fn of(now: &GroupView<'_>) -> Self {
+        let encryption = now.desired.config.encryption.as_ref();
         let present = encryption.and_then(|wish| wish.present.as_ref());
-        let [archiver, link] = [Task::Archive, Task::Link].map(|task| now.seen.mover(task));
+        let [archiver, link] = [Task::Archive, Task::Link].map(|task| now.observed.mover(task));
         Self {
             replicas_wanted: u32::from(now.replicas_wanted()),
             replicas_in_sync: u32::try_from(replicas_in_sync(now)).unwrap_or(u32::MAX),
-            dukes_wanted: now.wanted.dukes,
+            dukes_wanted: now.desired.dukes,
             certificate_expiry: present.and_then(Bundle::expiry),
             archive_lag_millis: archiver
                 .and_then(|pod| Some(pod.status::<archive::Status>()?.lag_millis)),
@@ -56,6 +56,6 @@ impl Figures {
 }
 
 /// How many replicas follow the master and have its data.
-pub(super) fn replicas_in_sync(now: &Situation<'_>) -> usize {
+pub(super) fn replicas_in_sync(now: &GroupView<'_>) -> usize {
     now.others().filter(|pod| now.keeps_up(pod)).count()
 }

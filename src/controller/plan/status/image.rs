@@ -3,11 +3,11 @@
 use super::resources::of_finding;
 use crate::{
     api::{ConditionType, Reason, Verdict, image::support_warning},
-    controller::plan::input::view::Situation,
+    controller::plan::input::view::GroupView,
 };
 
 /// The verdict. Without a master's report the former one stands.
-pub(super) fn supported(now: &Situation<'_>) -> Option<Verdict> {
+pub(super) fn supported(now: &GroupView<'_>) -> Option<Verdict> {
     let master = now.master?;
     let (image, version) = (
         master.facts.image.as_ref()?,
@@ -33,7 +33,7 @@ pub(super) fn supported(now: &Situation<'_>) -> Option<Verdict> {
     };
     let fine = "the operator knows of no problem with the server image";
     let mut finding = mixed.or_else(unsupported);
-    if let (Some((_, message)), Some(shard)) = (&mut finding, &now.wanted.shard) {
+    if let (Some((_, message)), Some(shard)) = (&mut finding, &now.desired.shard) {
         let parent = &shard.parent;
         *message = format!("{message}. The spec is that of ShardedPipeline {parent}");
     }

@@ -4,23 +4,23 @@ use super::{Decisions, failover, figures, pods};
 use crate::{
     api::{ConditionStatus, ConditionType, Phase, Reason, Verdict},
     controller::{
-        memory::Memory,
         plan::{
-            input::view::Situation,
+            input::view::GroupView,
             master::{
                 manual_failover, roles,
                 seeding::{self, Seeding},
             },
         },
+        state::ReconcileState,
     },
     redis_client::node::Role,
 };
 
 /// The condition `MasterAvailable`.
 pub(super) fn available(
-    now: &Situation<'_>,
+    now: &GroupView<'_>,
     decisions: &Decisions<'_>,
-    memory: &Memory,
+    state: &ReconcileState,
 ) -> Verdict {
     let no = |reason, message: String| {
         Verdict::new(ConditionType::MasterAvailable, false, reason, message)
@@ -30,7 +30,7 @@ pub(super) fn available(
     }
     match decisions.seeding {
         Seeding::Waiting(why) => {
-            let why = match pods::trouble(now, decisions.deployment, memory) {
+            let why = match pods::trouble(now, decisions.deployment, state) {
                 Some(trouble) => format!("{why}; {trouble}"),
                 None => why.clone(),
             };
@@ -49,15 +49,15 @@ pub(super) fn available(
     let found = by_dukes(now);
     // Who waited for a new group connects at once. Later the agents see to those whom the Service sends elsewhere.
     let is_new = matches!(
-        now.seen.status.phase,
+        now.observed.status.phase,
         None | Some(Phase::Pending | Phase::Hibernating | Phase::Hibernated)
     );
-    let selected = &now.seen.selected;
+    let selected = &now.observed.selected;
     let is_selected = now.master.is_some_and(|pod| pod.facts.is_among(selected));
     if is_new && found.truth == ConditionStatus::True && !is_selected {
         let why = format!(
             "waiting for Service/{} to route to the master",
-            now.wanted.names.data()
+            now.desired.names.data()
         );
         return no(Reason::NotYet, why);
     }
@@ -65,7 +65,7 @@ pub(super) fn available(
 }
 
 /// Leads with the pods in back-off while the group has no master.
-pub(super) fn with_back_off(now: &Situation<'_>, mut found: Verdict) -> Verdict {
+pub(super) fn with_back_off(now: &GroupView<'_>, mut found: Verdict) -> Verdict {
     let waits = matches!(
         found.reason,
         Reason::FailingOver | Reason::NoMaster | Reason::NeedsDecision
@@ -80,7 +80,7 @@ pub(super) fn with_back_off(now: &Situation<'_>, mut found: Verdict) -> Verdict 
 }
 
 /// Whether the master that the Dukes know takes writes.
-pub(super) fn by_dukes(now: &Situation<'_>) -> Verdict {
+pub(super) fn by_dukes(now: &GroupView<'_>) -> Verdict {
     let no = |reason, message: String| {
         Verdict::new(ConditionType::MasterAvailable, false, reason, message)
     };
@@ -116,7 +116,7 @@ pub(super) fn by_dukes(now: &Situation<'_>) -> Verdict {
             format!("{name} has been restarted and is not master yet"),
         );
     }
-    if now.wanted.master.follow.read_only {
+    if now.desired.master.follow.read_only {
         let message = format!("{name} is master; spec.readOnly makes it reject writes");
         return Verdict::new(
             ConditionType::MasterAvailable,
@@ -136,7 +136,7 @@ pub(super) fn by_dukes(now: &Situation<'_>) -> Verdict {
         );
     }
     let following = figures::replicas_in_sync(now);
-    let needed = now.wanted.config.live.get("min-replicas-to-write");
+    let needed = now.desired.config.live.get("min-replicas-to-write");
     let needed = needed.and_then(|number| number.parse::<usize>().ok());
     if let Some(needed) = needed.filter(|needed| following < *needed) {
         return no(
@@ -154,11 +154,11 @@ pub(super) fn by_dukes(now: &Situation<'_>) -> Verdict {
 }
 
 /// Why nobody is sure who is master. Dukes whose node has died count until they are known to be gone.
-fn lack_of_dukes(now: &Situation<'_>) -> String {
+fn lack_of_dukes(now: &GroupView<'_>) -> String {
     let what = "too few Dukes are available to identify the master";
     let lost = now
         .silent()
-        .filter(|duke| duke.facts.is_overdue(now.seen.time));
+        .filter(|duke| duke.facts.is_overdue(now.observed.time));
     let lost: Vec<String> = lost
         .map(|duke| {
             let node = duke.facts.node.as_deref().unwrap_or("no node");
@@ -176,10 +176,10 @@ fn lack_of_dukes(now: &Situation<'_>) -> String {
 }
 
 /// The condition `DukesAgree`.
-pub(super) fn agreement(now: &Situation<'_>) -> Verdict {
+pub(super) fn agreement(now: &GroupView<'_>) -> Verdict {
     let kind = ConditionType::DukesAgree;
     if now.is_dukeless() {
-        let pod = now.wanted.names.pod(0);
+        let pod = now.desired.names.pod(0);
         return if now.is_agent_in_use() {
             let message = format!("the agent of {pod} stands in for the Dukes");
             Verdict::new(kind, true, Reason::AsWanted, message)
@@ -212,7 +212,7 @@ pub(super) fn agreement(now: &Situation<'_>) -> Verdict {
 }
 
 /// The condition `MasterAvailable` while the operator does not apply the spec.
-pub(super) fn available_while_halted(now: &Situation<'_>) -> Verdict {
+pub(super) fn available_while_halted(now: &GroupView<'_>) -> Verdict {
     if !seeding::is_needed(now) {
         return by_dukes(now);
     }
@@ -227,7 +227,7 @@ pub(super) fn available_while_halted(now: &Situation<'_>) -> Verdict {
 }
 
 /// The condition `SwitchingOver`, which is present only during a switchover.
-pub(super) fn switching_over(now: &Situation<'_>) -> Option<Verdict> {
+pub(super) fn switching_over(now: &GroupView<'_>) -> Option<Verdict> {
     let is_moving =
         roles::present_master(now).is_none() && now.has_majority() && now.is_moving_master();
     let kind = ConditionType::SwitchingOver;

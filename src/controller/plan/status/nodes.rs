@@ -4,7 +4,7 @@ use crate::{
     api::{Node, PipelineStatus, label},
     controller::{
         observe::{DataPod, PodFacts},
-        plan::input::view::Situation,
+        plan::input::view::GroupView,
     },
     redis_client::node::{NodeReport, Role},
 };
@@ -13,7 +13,7 @@ use crate::{
 const USUAL: u64 = 1 << 20;
 
 /// Tells how the servers are doing. Which version they are is known as long as one is master.
-pub(super) fn show(status: &mut PipelineStatus, now: &Situation<'_>) {
+pub(super) fn show(status: &mut PipelineStatus, now: &GroupView<'_>) {
     let nodes = nodes(now);
     let without_offset = |node: &Node| Node {
         offset: None,
@@ -21,7 +21,11 @@ pub(super) fn show(status: &mut PipelineStatus, now: &Situation<'_>) {
         ..node.clone()
     };
     // A user may have to choose a pod by these numbers, which stand still without a master.
-    let mut reports = now.seen.data.iter().filter_map(|pod| pod.answer.given());
+    let mut reports = now
+        .observed
+        .data
+        .iter()
+        .filter_map(|pod| pod.answer.given());
     let is_unlinked =
         |it: &NodeReport| matches!(it.role, Role::Replica { link_up: false, .. }) && !it.loading;
     let is_still = reports.all(is_unlinked);
@@ -42,32 +46,36 @@ pub(super) fn show(status: &mut PipelineStatus, now: &Situation<'_>) {
 }
 
 /// Tells how many pods of both kinds there are, and how many of them are ready.
-pub(super) fn count(status: &mut PipelineStatus, now: &Situation<'_>) {
-    let seen = now.seen;
+pub(super) fn count(status: &mut PipelineStatus, now: &GroupView<'_>) {
+    let observed = now.observed;
     let ready = |facts: &PodFacts| facts.ready && !facts.terminating;
-    let data = seen.data.iter().filter(|pod| ready(&pod.facts)).count();
-    let dukes = seen.dukes.iter().filter(|pod| ready(&pod.facts)).count();
-    status.replicas_column = Some(format!("{data}/{}", now.wanted.data));
-    status.dukes_column = Some(format!("{dukes}/{}", now.wanted.dukes));
+    let data = observed.data.iter().filter(|pod| ready(&pod.facts)).count();
+    let dukes = observed
+        .dukes
+        .iter()
+        .filter(|pod| ready(&pod.facts))
+        .count();
+    status.replicas_column = Some(format!("{data}/{}", now.desired.data));
+    status.dukes_column = Some(format!("{dukes}/{}", now.desired.dukes));
     status.ready_replicas = i32::try_from(data).ok();
-    status.replicas = i32::try_from(seen.data.len()).ok();
+    status.replicas = i32::try_from(observed.data.len()).ok();
     status.ready_dukes = i32::try_from(dukes).ok();
-    status.dukes = i32::try_from(seen.dukes.len()).ok();
+    status.dukes = i32::try_from(observed.dukes.len()).ok();
 }
 
 /// All servers, by the names of their pods.
-fn nodes(now: &Situation<'_>) -> Vec<Node> {
-    let former = &now.seen.status.nodes;
+fn nodes(now: &GroupView<'_>) -> Vec<Node> {
+    let former = &now.observed.status.nodes;
     let of = |pod: &DataPod| {
         let former = former.iter().find(|node| node.pod == pod.facts.name);
         node(now, pod, former.and_then(|node| node.lag_bytes))
     };
-    let mut nodes: Vec<Node> = now.seen.data.iter().map(of).collect();
+    let mut nodes: Vec<Node> = now.observed.data.iter().map(of).collect();
     nodes.sort_by(|one, other| one.pod.cmp(&other.pod));
     nodes
 }
 
-fn node(now: &Situation<'_>, pod: &DataPod, former: Option<i64>) -> Node {
+fn node(now: &GroupView<'_>, pod: &DataPod, former: Option<i64>) -> Node {
     let master = now.master.and_then(|pod| pod.answer.given());
     let is_master = now.master.is_some_and(|it| it.facts.uid == pod.facts.uid);
     let report = pod.answer.given();

@@ -8,13 +8,13 @@ use crate::{
     },
     controller::plan::input::{
         mode::{Activity, Halt},
-        view::Situation,
+        view::GroupView,
     },
 };
 
 /// The phase and the condition `Ready`, for a status that has its other conditions.
 pub(super) fn summary(
-    now: &Situation<'_>,
+    now: &GroupView<'_>,
     status: &PipelineStatus,
     mut verdicts: Vec<Verdict>,
     halt: Option<Halt<'_>>,
@@ -41,9 +41,9 @@ pub(super) fn summary(
     )
 }
 
-fn hibernation(now: &Situation<'_>) -> (Phase, Reason, String) {
-    let dukes = now.seen.dukes.iter().map(|pod| &pod.facts);
-    let mut pods = dukes.chain(now.seen.data.iter().map(|pod| &pod.facts));
+fn hibernation(now: &GroupView<'_>) -> (Phase, Reason, String) {
+    let dukes = now.observed.dukes.iter().map(|pod| &pod.facts);
+    let mut pods = dukes.chain(now.observed.data.iter().map(|pod| &pod.facts));
     if let Some(pod) = pods.next() {
         let message = format!("waiting for {} to stop", pod.name);
         return (Phase::Hibernating, Reason::Hibernating, message);
@@ -52,12 +52,12 @@ fn hibernation(now: &Situation<'_>) -> (Phase, Reason, String) {
     (Phase::Hibernated, Reason::Hibernated, message)
 }
 
-fn running(now: &Situation<'_>, status: &PipelineStatus, verdicts: &[Verdict]) -> (Phase, Verdict) {
+fn running(now: &GroupView<'_>, status: &PipelineStatus, verdicts: &[Verdict]) -> (Phase, Verdict) {
     let kind = ConditionType::DataLost.as_str();
     let mut conditions = status.conditions.iter();
     let lost = conditions.find(|it| it.type_ == kind && it.status == "True");
-    let is_moved = failover::is_freshly_moved(status, now.seen.time);
-    let mut phase = phase(&now.seen.status, verdicts, lost.is_some(), is_moved);
+    let is_moved = failover::is_freshly_moved(status, now.observed.time);
+    let mut phase = phase(&now.observed.status, verdicts, lost.is_some(), is_moved);
     if now.mode().is_paused && matches!(phase, Phase::Ready | Phase::Updating) {
         phase = Phase::Paused;
     }

@@ -10,13 +10,13 @@ use super::{Decisions, disk};
 use crate::{
     api::{ConditionType, Reason, Verdict, label},
     controller::{
-        memory::Memory,
         observe::{Hindrance, MainContainer, PodFacts},
         plan::{
-            input::view::Situation,
+            input::view::GroupView,
             master::membership,
             pods::{one_pod, roll::Roll},
         },
+        state::ReconcileState,
     },
     kubernetes::kind::Kind,
 };
@@ -27,14 +27,18 @@ const OVERDUE: SignedDuration = SignedDuration::from_mins(1);
 const PROVISIONING: SignedDuration = SignedDuration::from_secs(30);
 
 /// The verdict.
-pub(super) fn updated(now: &Situation<'_>, decisions: &Decisions<'_>, memory: &Memory) -> Verdict {
+pub(super) fn updated(
+    now: &GroupView<'_>,
+    decisions: &Decisions<'_>,
+    state: &ReconcileState,
+) -> Verdict {
     if let Some((reason, why)) = &decisions.sizing.blocker {
         return Verdict::new(ConditionType::Updated, false, *reason, why);
     }
-    let trouble = trouble(now, decisions.deployment, memory);
+    let trouble = trouble(now, decisions.deployment, state);
     let operation = decisions.operation.cloned();
-    let verdict = match operation.or_else(|| unfinished(now, decisions, memory)) {
-        None => as_wanted(now.wanted.names.pipeline(), decisions.behind),
+    let verdict = match operation.or_else(|| unfinished(now, decisions, state)) {
+        None => as_desired(now.desired.names.pipeline(), decisions.behind),
         Some((reason, why)) => {
             let (reason, why) = match trouble {
                 None => (reason, why),
@@ -49,20 +53,24 @@ pub(super) fn updated(now: &Situation<'_>, decisions: &Decisions<'_>, memory: &M
 
 /// What is not as wanted yet.
 fn unfinished(
-    now: &Situation<'_>,
+    now: &GroupView<'_>,
     decisions: &Decisions<'_>,
-    memory: &Memory,
+    state: &ReconcileState,
 ) -> Option<(Reason, String)> {
     match decisions.roll {
         Roll::Step(step) => return Some((Reason::RollingUpdate, step.why.clone())),
         Roll::Waiting(why) => return Some((Reason::RollingUpdate, why.clone())),
         Roll::Done => {}
     }
-    let wanted = now.wanted;
-    let living = now.seen.data.iter().filter(|pod| !pod.facts.terminating);
+    let desired = now.desired;
+    let living = now
+        .observed
+        .data
+        .iter()
+        .filter(|pod| !pod.facts.terminating);
     let living = living.count();
-    if living != usize::from(wanted.data) {
-        let why = format!("{living} of {} data pods exist", wanted.data);
+    if living != usize::from(desired.data) {
+        let why = format!("{living} of {} data pods exist", desired.data);
         return Some((Reason::Scaling, why));
     }
     if !membership::dukes_are_updated(now, decisions.deployment) {
@@ -70,17 +78,17 @@ fn unfinished(
         return Some((Reason::RollingUpdate, why));
     }
     let told: Vec<u32> = now.remembering().map(|(_, report)| report.size()).collect();
-    if told.iter().any(|size| *size != wanted.dukes) {
+    if told.iter().any(|size| *size != desired.dukes) {
         let why = "the Dukes are being scaled".to_owned();
         return Some((Reason::Scaling, why));
     }
-    if let Some(why) = disk::full(now, memory) {
+    if let Some(why) = disk::full(now, state) {
         return Some((Reason::PodsStuck, why));
     }
     // The counts above are met without terminating pods, which turn unready as they stop.
     let is_stopping = |facts: &PodFacts| {
         let is_lost = facts.hindrance == Some(Hindrance::SilentKubelet);
-        facts.terminating && !is_lost && !facts.is_overdue(now.seen.time)
+        facts.terminating && !is_lost && !facts.is_overdue(now.observed.time)
     };
     let waiting = pods(now).find(|facts| !facts.ready && !is_stopping(facts))?;
     let is_server = now.servers().any(|(pod, _)| pod.facts.uid == waiting.uid);
@@ -94,17 +102,17 @@ fn unfinished(
     Some((Reason::PodsStarting, why))
 }
 
-fn pods<'a>(now: &Situation<'a>) -> impl Iterator<Item = &'a PodFacts> {
-    let data = now.seen.data.iter().map(|pod| &pod.facts);
-    let dukes = now.seen.dukes.iter().map(|pod| &pod.facts);
+fn pods<'a>(now: &GroupView<'a>) -> impl Iterator<Item = &'a PodFacts> {
+    let data = now.observed.data.iter().map(|pod| &pod.facts);
+    let dukes = now.observed.dukes.iter().map(|pod| &pod.facts);
     data.chain(dukes)
 }
 
 /// What keeps a pod from being made, from starting or from running on, if anything is known to.
 pub(super) fn trouble(
-    now: &Situation<'_>,
+    now: &GroupView<'_>,
     deployment: Option<&Deployment>,
-    memory: &Memory,
+    state: &ReconcileState,
 ) -> Option<String> {
     let of_pod = |facts: &PodFacts| {
         // A large server may be killed at the end of its grace period, while it saves.
@@ -113,34 +121,37 @@ pub(super) fn trouble(
         let trouble = facts.trouble.as_ref().filter(|_| is_stuck)?;
         Some(format!("{} is not ready: {trouble}", facts.name))
     };
-    let warnings = now.seen.warnings.first().cloned();
+    let warnings = now.observed.warnings.first().cloned();
     let overdue = || pods(now).find_map(|facts| overdue(now, facts));
     no_storage_class(now)
         .or(warnings)
-        .or_else(|| disk::full(now, memory))
+        .or_else(|| disk::full(now, state))
         .or_else(overdue)
         .or_else(|| pods(now).find_map(of_pod))
         .or_else(|| {
             let failure = replica_failure(deployment?)?;
-            Some(format!("Deployment/{}: {failure}", now.wanted.names.duke()))
+            Some(format!(
+                "Deployment/{}: {failure}",
+                now.desired.names.duke()
+            ))
         })
 }
 
 /// A PVC that Kubernetes does not provision, because neither the spec nor the cluster names a storage class.
-fn no_storage_class(now: &Situation<'_>) -> Option<String> {
-    let claim = now.seen.data.iter().find_map(|pod| {
+fn no_storage_class(now: &GroupView<'_>) -> Option<String> {
+    let claim = now.observed.data.iter().find_map(|pod| {
         let is_late =
             pod.facts.claim_awaited_since.is_some() && !is_volume_under_way(now, &pod.facts);
-        let claim = now.seen.claims.get(&pod.ordinal);
+        let claim = now.observed.claims.get(&pod.ordinal);
         claim.filter(|it| is_late && it.volume.is_blank && it.volume.class.is_none())
     })?;
-    let is_unused = now.seen.claims.values().all(|it| it.volume.is_blank);
+    let is_unused = now.observed.claims.values().all(|it| it.volume.is_blank);
     let otherwise = if is_unused {
         ", or set spec.pipeline.storage to {emptyDir: {}} to run without volumes and lose the data with the pods"
     } else {
         ""
     };
-    now.wanted.pods.lifecycle.volume_size.as_ref()?;
+    now.desired.pods.lifecycle.volume_size.as_ref()?;
     Some(format!(
         "the PVC {} gets no volume, because the cluster has no default StorageClass; set spec.pipeline.storage.storageClassName \
          to a class from kubectl get storageclass{otherwise}",
@@ -149,14 +160,14 @@ fn no_storage_class(now: &Situation<'_>) -> Option<String> {
 }
 
 /// Every new pod with a claim is refused by the scheduler until its volume is made: that is nothing for a person to mend.
-fn is_volume_under_way(now: &Situation<'_>, facts: &PodFacts) -> bool {
+fn is_volume_under_way(now: &GroupView<'_>, facts: &PodFacts) -> bool {
     let since = facts.claim_awaited_since;
-    since.is_some_and(|since| now.seen.time.duration_since(since) < PROVISIONING)
+    since.is_some_and(|since| now.observed.time.duration_since(since) < PROVISIONING)
 }
 
 /// A pod that should be gone: Kubernetes makes no other one in its place. A sentence.
-fn overdue(now: &Situation<'_>, facts: &PodFacts) -> Option<String> {
-    let late = now.seen.time.duration_since(facts.gone_by?);
+fn overdue(now: &GroupView<'_>, facts: &PodFacts) -> Option<String> {
+    let late = now.observed.time.duration_since(facts.gone_by?);
     let (name, node) = (&facts.name, facts.node.as_ref()?);
     (late > OVERDUE).then(|| {
         if facts.is_over() {
@@ -182,7 +193,7 @@ fn replica_failure(deployment: &Deployment) -> Option<&str> {
 }
 
 /// All pods are as wanted, even if this version of the operator would make new ones otherwise.
-fn as_wanted(name: &str, behind: &[Kind]) -> Verdict {
+fn as_desired(name: &str, behind: &[Kind]) -> Verdict {
     let kind = ConditionType::Updated;
     let message = "all pods are ready and up to date";
     if behind.is_empty() {

@@ -5,21 +5,21 @@ use crate::{
     api::{ConditionType, Reason, Verdict},
     controller::{
         observe::DataPod,
-        plan::{input::view::Situation, pods::one_pod},
+        plan::{input::view::GroupView, pods::one_pod},
     },
     redis_client::node::Role,
 };
 
 /// The verdict.
-pub(super) fn in_sync(now: &Situation<'_>) -> Verdict {
+pub(super) fn in_sync(now: &GroupView<'_>) -> Verdict {
     let kind = ConditionType::ReplicasInSync;
-    let wanted = usize::from(now.replicas_wanted());
-    if figures::replicas_in_sync(now) >= wanted {
+    let desired = usize::from(now.replicas_wanted());
+    if figures::replicas_in_sync(now) >= desired {
         return Verdict::new(
             kind,
             true,
             Reason::AsWanted,
-            format!("{wanted} replicas are in sync with the master"),
+            format!("{desired} replicas are in sync with the master"),
         );
     }
     let lagging: Vec<String> = now
@@ -33,7 +33,7 @@ pub(super) fn in_sync(now: &Situation<'_>) -> Verdict {
     if lagging.is_empty() {
         let message = one_pod::purpose(now);
         let message =
-            message.unwrap_or_else(|| format!("fewer than {wanted} replicas are running"));
+            message.unwrap_or_else(|| format!("fewer than {desired} replicas are running"));
         return Verdict::new(kind, false, Reason::PodsStarting, message);
     }
     let message = format!("not in sync with the master: {}", lagging.join(", "));

@@ -6,12 +6,12 @@ use super::disk;
 use crate::{
     api::{ConditionType, Reason, Verdict},
     controller::{
-        memory::Memory,
         observe::{Answer, DataPod, incident::Incident},
         plan::{
             config::sizing::{Sizing, mebibytes},
-            input::{remedy, view::Situation},
+            input::{remedy, view::GroupView},
         },
+        state::ReconcileState,
     },
 };
 
@@ -25,23 +25,23 @@ const HEADROOM_PERCENT: u64 = 75;
 type Finding = Option<(Reason, String)>;
 
 /// Whether the servers have memory, connections and disk space left.
-pub(super) fn available(now: &Situation<'_>, sizing: &Sizing, memory: &Memory) -> Verdict {
-    let finding = disk::full(now, memory)
+pub(super) fn available(now: &GroupView<'_>, sizing: &Sizing, state: &ReconcileState) -> Verdict {
+    let finding = disk::full(now, state)
         .map(|message| (Reason::DiskFull, message))
-        .or_else(|| connections(now, memory))
-        .or_else(|| memory_full(now, sizing, memory));
+        .or_else(|| connections(now, state))
+        .or_else(|| memory_full(now, sizing, state));
     let fine = "no server is out of memory, connections or disk space";
     of_finding(ConditionType::ResourcesAvailable, finding, fine)
 }
 
 /// Whether the servers are safe from memory kills. Without a master's report the former verdict stands.
 pub(super) fn memory_safe(
-    now: &Situation<'_>,
+    now: &GroupView<'_>,
     sizing: &Sizing,
-    memory: &Memory,
+    state: &ReconcileState,
 ) -> Option<Verdict> {
-    let mut pods = now.seen.data.iter();
-    let finding = pods.find_map(|pod| killed(now, pod, memory));
+    let mut pods = now.observed.data.iter();
+    let finding = pods.find_map(|pod| killed(now, pod, state));
     let is_known = finding.is_some() || now.master_answers();
     let finding = finding.or_else(|| unprotected(now, sizing));
     let fine = "the data fits into the memory of the pods";
@@ -49,7 +49,11 @@ pub(super) fn memory_safe(
 }
 
 /// Lesser findings, most urgent first. They show where a condition has nothing worse to report.
-pub(super) fn findings(now: &Situation<'_>, sizing: &Sizing, memory: &Memory) -> Vec<Verdict> {
+pub(super) fn findings(
+    now: &GroupView<'_>,
+    sizing: &Sizing,
+    state: &ReconcileState,
+) -> Vec<Verdict> {
     let kind = ConditionType::ResourcesAvailable;
     let of_disks = disk::deleted(now)
         .map(|message| Verdict::new(kind, false, Reason::VolumeDeleted, message))
@@ -58,10 +62,10 @@ pub(super) fn findings(now: &Situation<'_>, sizing: &Sizing, memory: &Memory) ->
                 kind,
                 true,
                 Reason::DiskLow,
-                disk::low(now, memory)?,
+                disk::low(now, state)?,
             ))
         });
-    let of_clients = clients(now, sizing, memory)
+    let of_clients = clients(now, sizing, state)
         .map(|(reason, message)| Verdict::new(ConditionType::MemorySafe, false, reason, message));
     of_disks.into_iter().chain(of_clients).collect()
 }
@@ -75,22 +79,22 @@ pub(super) fn of_finding(kind: ConditionType, finding: Finding, fine: &str) -> V
 }
 
 /// The percentage from which a resource counts as used up. It is lower once reported, so that the condition does not flap.
-fn threshold(now: &Situation<'_>, reason: Reason) -> u64 {
-    let mut conditions = now.seen.status.conditions.iter();
+fn threshold(now: &GroupView<'_>, reason: Reason) -> u64 {
+    let mut conditions = now.observed.status.conditions.iter();
     let is_reported = conditions.any(|known| known.reason == reason.as_str());
     if is_reported { 90 } else { 98 }
 }
 
-fn connections(now: &Situation<'_>, memory: &Memory) -> Finding {
+fn connections(now: &GroupView<'_>, state: &ReconcileState) -> Finding {
     let reason = Reason::ConnectionsExhausted;
-    let pod = now.seen.data.iter().find(|pod| match &pod.answer {
-        Answer::Given(_) => memory.status.exhaustion.lacks_connections(pod),
+    let pod = now.observed.data.iter().find(|pod| match &pod.answer {
+        Answer::Given(_) => state.status.exhaustion.lacks_connections(pod),
         Answer::Missing(error) => error.is_max_clients(),
         Answer::NotAsked => false,
     })?;
     // A second directive in the other field would contradict the first.
     let is_set = now
-        .wanted
+        .desired
         .config
         .file
         .live
@@ -108,14 +112,14 @@ fn connections(now: &Situation<'_>, memory: &Memory) -> Finding {
     Some((reason, message))
 }
 
-fn memory_full(now: &Situation<'_>, sizing: &Sizing, memory: &Memory) -> Finding {
+fn memory_full(now: &GroupView<'_>, sizing: &Sizing, state: &ReconcileState) -> Finding {
     let (reason, master) = (Reason::MemoryFull, now.master?);
     let usage = &master.answer.given()?.usage;
     let cannot_evict = usage.policy == "noeviction"
         || (!usage.evicts_any_key() && usage.exceeded_milliseconds > 1_000);
-    (memory.status.exhaustion.lacks_memory(master) && cannot_evict).then(|| {
+    (state.status.exhaustion.lacks_memory(master) && cannot_evict).then(|| {
         let more = if sizing.derives_max_memory() {
-            remedy::more_memory(now.wanted)
+            remedy::more_memory(now.desired)
         } else {
             "raise the maxmemory directive, to at most half of the memory limit".to_owned()
         };
@@ -124,17 +128,17 @@ fn memory_full(now: &Situation<'_>, sizing: &Sizing, memory: &Memory) -> Finding
              fills it); {more}, or delete keys. For a cache, set the maxmemory-policy directive to allkeys-lru",
             master.facts.name,
             mebibytes(usage.max_memory),
-            now.wanted.names.pipeline(),
+            now.desired.names.pipeline(),
         );
         (reason, message)
     })
 }
 
 /// With cgroup v2 the kernel kills the whole container, and the kubelet reports it. With v1 the agent survives and does.
-fn killed(now: &Situation<'_>, pod: &DataPod, memory: &Memory) -> Finding {
-    let age = |kind| memory.observations.incidents.age(pod, kind, now.seen.at);
+fn killed(now: &GroupView<'_>, pod: &DataPod, state: &ReconcileState) -> Finding {
+    let age = |kind| state.observations.incidents.age(pod, kind, now.observed.at);
     let is_recent = |age: Option<Duration>| age.is_some_and(|age| age < SHOWN);
-    let (reason, what) = if is_recent(oom_age(now, pod, memory)) {
+    let (reason, what) = if is_recent(oom_age(now, pod, state)) {
         (Reason::OomKilled, "ran out of memory and was OOM-killed")
     } else if is_recent(age(Incident::ForkStopped)) {
         let what = "had to abort a snapshot, AOF rewrite or full sync at its memory limit";
@@ -143,41 +147,49 @@ fn killed(now: &Situation<'_>, pod: &DataPod, memory: &Memory) -> Finding {
         return None;
     };
     let name = &pod.facts.name;
-    let more = remedy::more_headroom(now.wanted);
+    let more = remedy::more_headroom(now.desired);
     let message = format!("{name} {what} within the last hour; {more}");
     Some((reason, message))
 }
 
 /// How long ago the latest memory kill in a pod was.
-pub(super) fn oom_age(now: &Situation<'_>, pod: &DataPod, memory: &Memory) -> Option<Duration> {
+pub(super) fn oom_age(
+    now: &GroupView<'_>,
+    pod: &DataPod,
+    state: &ReconcileState,
+) -> Option<Duration> {
     let by_kubelet = pod.facts.oom_killed_at;
-    let by_kubelet = by_kubelet.map(|at| now.seen.time.duration_since(at).unsigned_abs());
-    let by_agent = memory
+    let by_kubelet = by_kubelet.map(|at| now.observed.time.duration_since(at).unsigned_abs());
+    let by_agent = state
         .observations
         .incidents
-        .age(pod, Incident::OutOfMemory, now.seen.at);
+        .age(pod, Incident::OutOfMemory, now.observed.at);
     by_kubelet.into_iter().chain(by_agent).min()
 }
 
-fn clients(now: &Situation<'_>, sizing: &Sizing, memory: &Memory) -> Option<(Reason, String)> {
+fn clients(
+    now: &GroupView<'_>,
+    sizing: &Sizing,
+    state: &ReconcileState,
+) -> Option<(Reason, String)> {
     if sizing.lacks_client_limits() {
         let message = "the servers have a memory limit and no limit on clients' buffers, so slow readers or large replies can \
             get them OOM-killed; set spec.pipeline.memory.clientsPercent to 12";
         return Some((Reason::NoClientLimit, message.to_owned()));
     }
     // Redis before 7.4 does not count all of these, so the agents also read them from the log.
-    let counted = memory
+    let counted = state
         .config
         .replication
         .disconnected_at
-        .map(|at| now.seen.at.saturating_duration_since(at));
-    let pod = now.seen.data.iter().find(|pod| {
+        .map(|at| now.observed.at.saturating_duration_since(at));
+    let pod = now.observed.data.iter().find(|pod| {
         let is_master = now.master.is_some_and(|it| it.ordinal == pod.ordinal);
         let logged =
-            memory
+            state
                 .observations
                 .incidents
-                .age(pod, Incident::ClientDisconnected, now.seen.at);
+                .age(pod, Incident::ClientDisconnected, now.observed.at);
         let mut ages = counted.filter(|_| is_master).into_iter().chain(logged);
         ages.any(|age| age < DISCONNECTS_SHOWN)
     });
@@ -187,7 +199,7 @@ fn clients(now: &Situation<'_>, sizing: &Sizing, memory: &Memory) -> Option<(Rea
             format!(
                 "{}, or raise spec.pipeline.memory.clientsPercent. For subscribers, raise the pubsub class of \
                  client-output-buffer-limit",
-                remedy::more_memory(now.wanted)
+                remedy::more_memory(now.desired)
             )
         } else {
             "raise the client-output-buffer-limit directive. If it is set, also raise the maxmemory-clients directive".to_owned()
@@ -200,13 +212,13 @@ fn clients(now: &Situation<'_>, sizing: &Sizing, memory: &Memory) -> Option<(Rea
     })
 }
 
-fn unprotected(now: &Situation<'_>, sizing: &Sizing) -> Finding {
+fn unprotected(now: &GroupView<'_>, sizing: &Sizing) -> Finding {
     if let Some(derived) = sizing.withheld {
         let message = format!(
             "the data does not fit into the maxmemory of {} that the smallest memory limit among the data pods allows, so \
              the operator does not apply it yet; {}, or delete keys",
             mebibytes(derived),
-            remedy::more_memory(now.wanted)
+            remedy::more_memory(now.desired)
         );
         return Some((Reason::NoHeadroom, message));
     }
@@ -215,7 +227,7 @@ fn unprotected(now: &Situation<'_>, sizing: &Sizing) -> Finding {
     let Some(limit) = master.facts.memory_limit else {
         let (reason, reserved) = (
             Reason::AboveRequest,
-            now.wanted.config.sizing.as_ref()?.reserved?,
+            now.desired.config.sizing.as_ref()?.reserved?,
         );
         let message = format!(
             "the data is near or above the memory request of {}, so nodes that run short of memory may evict all copies at \
@@ -226,7 +238,7 @@ fn unprotected(now: &Situation<'_>, sizing: &Sizing) -> Finding {
         return is_above.then_some((reason, message));
     };
     if usage.max_memory == 0 {
-        let change = if remedy::sets_max_memory(now.wanted) {
+        let change = if remedy::sets_max_memory(now.desired) {
             "remove the maxmemory directive"
         } else {
             "set spec.pipeline.memory.maxMemoryPercent to 50"
@@ -243,7 +255,7 @@ fn unprotected(now: &Situation<'_>, sizing: &Sizing) -> Finding {
             "maxmemory ({}) leaves too little of the memory limit ({}) for forks and replication buffers; {}",
             mebibytes(usage.max_memory),
             mebibytes(limit),
-            remedy::more_headroom(now.wanted),
+            remedy::more_headroom(now.desired),
         );
         (Reason::NoHeadroom, message)
     })

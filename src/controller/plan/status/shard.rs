@@ -7,20 +7,20 @@ use crate::{
     controller::plan::{
         input::{
             topology::{self, Server, claims},
-            view::Situation,
+            view::GroupView,
         },
         master::follow::{restore_slot_map, source_slot_map},
     },
 };
 
 /// Writes `status.shard`. The status must already have its `pendingRestart`.
-pub(crate) fn show(status: &mut PipelineStatus, now: &Situation<'_>) {
-    let Some(shard) = &now.wanted.shard else {
+pub(crate) fn show(status: &mut PipelineStatus, now: &GroupView<'_>) {
+    let Some(shard) = &now.desired.shard else {
         return;
     };
     let master = topology::master(now);
     let was_pending = now
-        .seen
+        .observed
         .status
         .shard
         .as_ref()
@@ -40,15 +40,15 @@ pub(crate) fn show(status: &mut PipelineStatus, now: &Situation<'_>) {
 }
 
 /// The oldest version of the slot map among the running Dukes, if all of them answer.
-fn duke_version(now: &Situation<'_>) -> Option<i64> {
-    let dukes = now.seen.dukes.iter();
+fn duke_version(now: &GroupView<'_>) -> Option<i64> {
+    let dukes = now.observed.dukes.iter();
     let running = dukes.filter(|pod| pod.facts.is_living() || pod.answer.given().is_some());
     let versions = running.map(|pod| Some(pod.answer.given()?.slots_version()));
     let oldest = versions.collect::<Option<Vec<i64>>>()?.into_iter().min();
     oldest.filter(|version| *version > 0)
 }
 
-fn is_complete(now: &Situation<'_>) -> bool {
+fn is_complete(now: &GroupView<'_>) -> bool {
     let in_sync = now
         .others()
         .filter(|pod| pod.facts.ready && now.keeps_up(pod));
@@ -67,8 +67,8 @@ fn state(master: Server<'_>) -> Option<&str> {
 }
 
 /// What keeps a shard from being ready although its group is healthy, most important first.
-pub(crate) fn findings(now: &Situation<'_>) -> Vec<Verdict> {
-    let Some((shard, master)) = now.wanted.shard.as_ref().zip(topology::master(now)) else {
+pub(crate) fn findings(now: &GroupView<'_>) -> Vec<Verdict> {
+    let Some((shard, master)) = now.desired.shard.as_ref().zip(topology::master(now)) else {
         return Vec::new();
     };
     let gap = topology::gaps(now).into_iter().next().map(|gap| {
@@ -105,10 +105,10 @@ fn mismatch(shard: &Shard, master: Server<'_>) -> Option<Verdict> {
     })
 }
 
-fn outage(now: &Situation<'_>, master: Server<'_>) -> Option<Verdict> {
+fn outage(now: &GroupView<'_>, master: Server<'_>) -> Option<Verdict> {
     state(master).filter(|it| *it == "fail")?;
     let failing = || master.view.nodes.iter().filter(|it| it.is_failing);
-    let peers = now.seen.peers.shards.iter();
+    let peers = now.observed.peers.shards.iter();
     let lost = peers.filter(|peer| failing().any(|node| claims(node, &peer.slots)));
     let lost: Vec<&str> = lost.map(|peer| peer.name.as_str()).collect();
     let name = &master.pod.facts.name;

@@ -11,7 +11,7 @@ use crate::{
     controller::{
         observe::PodFacts,
         plan::{
-            input::view::{Situation, majority},
+            input::view::{GroupView, majority},
             master::membership::crowd::Crowd,
         },
     },
@@ -19,7 +19,7 @@ use crate::{
 
 /// The condition `Spread`.
 #[must_use]
-pub fn verdict(now: &Situation<'_>) -> Verdict {
+pub fn verdict(now: &GroupView<'_>) -> Verdict {
     let problem = single_node(now)
         .map(|message| (Reason::SingleNode, message))
         .or_else(|| Some((Reason::NodeCrowded, crowded(now)?)))
@@ -48,7 +48,7 @@ pub fn verdict(now: &Situation<'_>) -> Verdict {
     }
 }
 
-fn single_node(now: &Situation<'_>) -> Option<String> {
+fn single_node(now: &GroupView<'_>) -> Option<String> {
     let node = shared_place(now, |facts| facts.node.as_deref())?;
     Some(format!(
         "all data pods run on node {node}, so its failure affects every copy of the data; add \
@@ -57,8 +57,13 @@ fn single_node(now: &Situation<'_>) -> Option<String> {
     ))
 }
 
-fn volume_advice(now: &Situation<'_>) -> &'static str {
-    if now.seen.data.iter().all(|pod| pod.facts.claim.is_none()) {
+fn volume_advice(now: &GroupView<'_>) -> &'static str {
+    if now
+        .observed
+        .data
+        .iter()
+        .all(|pod| pod.facts.claim.is_none())
+    {
         return "";
     }
     ". A local or zonal volume pins its pod, so first move the replicas: with a WaitForFirstConsumer StorageClass, \
@@ -66,9 +71,9 @@ fn volume_advice(now: &Situation<'_>) -> &'static str {
 }
 
 /// Nodes are not watched: only a Duke elsewhere shows that the cluster has another zone.
-fn single_zone(now: &Situation<'_>) -> Option<String> {
+fn single_zone(now: &GroupView<'_>) -> Option<String> {
     let zone = shared_place(now, |facts| facts.zone.as_deref())?;
-    let dukes = now.seen.dukes.iter();
+    let dukes = now.observed.dukes.iter();
     let other = dukes
         .filter_map(|duke| duke.facts.zone.as_deref())
         .find(|other| *other != zone)?;
@@ -80,18 +85,18 @@ fn single_zone(now: &Situation<'_>) -> Option<String> {
 }
 
 /// Describes a zone that holds a majority of several Dukes, and counts the zones in which the group has pods.
-fn crowded_zone(now: &Situation<'_>) -> Option<(String, usize)> {
+fn crowded_zone(now: &GroupView<'_>) -> Option<(String, usize)> {
     let dukes = now
-        .seen
+        .observed
         .dukes
         .iter()
         .map(|pod| &pod.facts)
         .filter(|it| !it.terminating);
     let pods = dukes
         .clone()
-        .chain(now.seen.data.iter().map(|pod| &pod.facts));
+        .chain(now.observed.data.iter().map(|pod| &pod.facts));
     let zones: BTreeSet<&str> = pods.filter_map(|it| it.zone.as_deref()).collect();
-    let enough = majority(now.wanted.dukes).max(2);
+    let enough = majority(now.desired.dukes).max(2);
     let count = |zone: &str| {
         dukes
             .clone()
@@ -107,8 +112,8 @@ fn crowded_zone(now: &Situation<'_>) -> Option<(String, usize)> {
 }
 
 /// The node or zone of all scheduled data pods, if there are several and they share it.
-fn shared_place<'a>(now: &Situation<'a>, place: fn(&PodFacts) -> Option<&str>) -> Option<&'a str> {
-    let pods = now.seen.data.iter().map(|pod| &pod.facts);
+fn shared_place<'a>(now: &GroupView<'a>, place: fn(&PodFacts) -> Option<&str>) -> Option<&'a str> {
+    let pods = now.observed.data.iter().map(|pod| &pod.facts);
     let scheduled = pods.filter(|facts| facts.node.is_some() && !facts.is_over());
     let places: Vec<&str> = scheduled.map(place).collect::<Option<_>>()?;
     let (first, others) = places.split_first()?;
@@ -117,7 +122,7 @@ fn shared_place<'a>(now: &Situation<'a>, place: fn(&PodFacts) -> Option<&str>) -
 
 /// What is wrong with the spread, as a sentence; `None` if nothing is, or nothing better is known.
 #[must_use]
-pub fn crowded(now: &Situation<'_>) -> Option<String> {
+pub fn crowded(now: &GroupView<'_>) -> Option<String> {
     let crowd = Crowd::of(now)?;
     let (node, room) = (crowd.node, crowd.room());
     let master = now.master.map(|master| &master.facts);

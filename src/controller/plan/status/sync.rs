@@ -6,12 +6,12 @@ use super::{disk, resources};
 use crate::{
     api::{ConditionStatus, ConditionType, Reason, SyncProgress, Verdict},
     controller::{
-        memory::{Memory, lasted},
         observe::{DataPod, incident::Incident},
         plan::{
-            input::{remedy, view::Situation},
+            input::{remedy, view::GroupView},
             pods::divergence::lacks_writes,
         },
+        state::{ReconcileState, lasted},
     },
     redis_client::node::Role,
 };
@@ -22,7 +22,7 @@ const RELEVANT: Duration = Duration::from_mins(15);
 const LEAD: Duration = Duration::from_secs(10);
 
 /// How far a pod is with a full sync or with loading its files.
-pub(super) fn progress(now: &Situation<'_>, pod: &DataPod) -> Option<SyncProgress> {
+pub(super) fn progress(now: &GroupView<'_>, pod: &DataPod) -> Option<SyncProgress> {
     let report = pod.answer.given()?;
     let is_syncing = matches!(report.role, Role::Replica { syncing: true, .. });
     let loads_from_socket = is_syncing && report.usage.loading_percent.is_none();
@@ -42,26 +42,26 @@ pub(super) fn progress(now: &Situation<'_>, pod: &DataPod) -> Option<SyncProgres
 }
 
 /// Replaces the plain verdict on `ReplicasInSync` where the servers' history says more.
-pub(super) fn explain(plain: Verdict, now: &Situation<'_>, memory: &Memory) -> Verdict {
+pub(super) fn explain(plain: Verdict, now: &GroupView<'_>, state: &ReconcileState) -> Verdict {
     let of = |holds, reason, message| {
         Verdict::new(ConditionType::ReplicasInSync, holds, reason, message)
     };
-    if let Some(message) = failing(now, memory) {
+    if let Some(message) = failing(now, state) {
         return of(false, Reason::SyncFailing, message);
     }
     if let Some(message) = diverged(now) {
         return of(false, Reason::Diverged, message);
     }
-    match set_aside(now, memory).filter(|_| plain.truth == ConditionStatus::True) {
+    match set_aside(now, state).filter(|_| plain.truth == ConditionStatus::True) {
         Some(message) => of(true, Reason::DataSetAside, message),
         None => plain,
     }
 }
 
-fn failing(now: &Situation<'_>, memory: &Memory) -> Option<String> {
-    memory.config.replication.backoff()?;
+fn failing(now: &GroupView<'_>, state: &ReconcileState) -> Option<String> {
+    state.config.replication.backoff()?;
     let pod = now.others().find(|pod| !now.says_in_sync(pod))?;
-    let cause = cause(now, now.master?, pod, memory);
+    let cause = cause(now, now.master?, pod, state);
     Some(format!(
         "full syncs of {} keep failing: {cause}",
         pod.facts.name
@@ -69,12 +69,17 @@ fn failing(now: &Situation<'_>, memory: &Memory) -> Option<String> {
 }
 
 /// The cause that the latest incident suggests, with its remedy.
-fn cause(now: &Situation<'_>, master: &DataPod, replica: &DataPod, memory: &Memory) -> String {
-    let age = |pod, kind| memory.observations.incidents.age(pod, kind, now.seen.at);
-    let sizes = now.seen.status.memory.unwrap_or_default();
+fn cause(
+    now: &GroupView<'_>,
+    master: &DataPod,
+    replica: &DataPod,
+    state: &ReconcileState,
+) -> String {
+    let age = |pod, kind| state.observations.incidents.age(pod, kind, now.observed.at);
+    let sizes = now.observed.status.memory.unwrap_or_default();
     let later = format!(
         "until the sync has finished, then {}",
-        remedy::more_memory(now.wanted)
+        remedy::more_memory(now.desired)
     );
     let overrun = if sizes.replica_buffer_bytes.is_some() {
         &format!(
@@ -97,8 +102,8 @@ fn cause(now: &Situation<'_>, master: &DataPod, replica: &DataPod, memory: &Memo
             "its server cannot read the master's RDB format; set spec.pipeline.image to the master's version",
         ),
         (age(replica, Incident::DiskFull), no_space),
-        (resources::oom_age(now, replica, memory), no_memory),
-        (resources::oom_age(now, master, memory), no_memory),
+        (resources::oom_age(now, replica, state), no_memory),
+        (resources::oom_age(now, master, state), no_memory),
         (age(master, Incident::ForkStopped), no_memory),
         (age(master, Incident::OutputBufferOverrun), overrun),
         (
@@ -106,7 +111,7 @@ fn cause(now: &Situation<'_>, master: &DataPod, replica: &DataPod, memory: &Memo
             "the master has reached maxclients; close idle connections or raise maxclients",
         ),
     ];
-    let lasted = lasted(memory.config.replication.failing_since(), now.seen.at);
+    let lasted = lasted(state.config.replication.failing_since(), now.observed.at);
     let max_age = RELEVANT.min(lasted + LEAD);
     let suspects = suspects.into_iter();
     let recent = suspects.filter_map(|(age, cause)| Some((age.filter(|it| *it < max_age)?, cause)));
@@ -115,10 +120,10 @@ fn cause(now: &Situation<'_>, master: &DataPod, replica: &DataPod, memory: &Memo
     let logged = || {
         let kinds = [Incident::SyncFailed, Incident::WriteFailed];
         let (_, detail) =
-            memory
+            state
                 .observations
                 .incidents
-                .latest(replica, &kinds, max_age, now.seen.at)?;
+                .latest(replica, &kinds, max_age, now.observed.at)?;
         Some(format!(
             "{detail}; check its log and that of {}",
             master.facts.name
@@ -133,7 +138,7 @@ fn cause(now: &Situation<'_>, master: &DataPod, replica: &DataPod, memory: &Memo
     })
 }
 
-fn diverged(now: &Situation<'_>) -> Option<String> {
+fn diverged(now: &GroupView<'_>) -> Option<String> {
     let master = now.master?.answer.given()?;
     now.others().find_map(|pod| {
         let report = pod.answer.given()?;
@@ -147,14 +152,14 @@ fn diverged(now: &Situation<'_>) -> Option<String> {
     })
 }
 
-fn set_aside(now: &Situation<'_>, memory: &Memory) -> Option<String> {
+fn set_aside(now: &GroupView<'_>, state: &ReconcileState) -> Option<String> {
     let age = |pod| {
-        memory
+        state
             .observations
             .incidents
-            .age(pod, Incident::DataSetAside, now.seen.at)
+            .age(pod, Incident::DataSetAside, now.observed.at)
     };
-    let mut pods = now.seen.data.iter();
+    let mut pods = now.observed.data.iter();
     let pod = pods.find(|pod| age(pod).is_some_and(|age| age < resources::SHOWN))?;
     Some(format!(
         "{} set a damaged AOF or RDB file aside; check its volume and node for faults",

@@ -10,7 +10,7 @@ use crate::{
     },
     controller::plan::{
         config::synchronous::{Synchronous, Wait, is_announced},
-        input::{mode::Activity, view::Situation},
+        input::{mode::Activity, view::GroupView},
     },
 };
 
@@ -32,7 +32,7 @@ pub(super) enum Finding {
 }
 
 impl Finding {
-    pub(super) fn of(now: &Situation<'_>, plan: &Synchronous) -> Self {
+    pub(super) fn of(now: &GroupView<'_>, plan: &Synchronous) -> Self {
         let is_shown = now.is_synchronous();
         let changing = |wait| Self::Changing { wait, is_shown };
         let waits = |what: &str| changing(Wait::For(what.to_owned()));
@@ -45,7 +45,7 @@ impl Finding {
         let Some(master) = now.master.filter(|_| now.master_answers()) else {
             return Self::Unobserved("the group has no master that responds".to_owned());
         };
-        let (name, status) = (&master.facts.name, &now.seen.status);
+        let (name, status) = (&master.facts.name, &now.observed.status);
         let is_new = matches!(
             status.phase,
             None | Some(Phase::Pending | Phase::Hibernating | Phase::Hibernated)
@@ -90,7 +90,7 @@ impl Finding {
             let known = ConditionType::Synchronous.find(&status.conditions);
             let known = known.filter(|it| it.reason == Reason::Bypassed.as_str());
             let why = known.map_or_else(
-                || bypassed(name, &bypass.client, &now.wanted.names.data()),
+                || bypassed(name, &bypass.client, &now.desired.names.data()),
                 |it| it.message.clone(),
             );
             return Self::Broken(Reason::Bypassed, why);

@@ -35,7 +35,7 @@ fn at(second: i64) -> Timestamp {
 
 fn scene(is_continuous: bool) -> Scene {
     let mut scene = Scene::settled(3, 3);
-    scene.wanted.backup = Some(Request {
+    scene.desired.backup = Some(Request {
         store: "here".to_owned(),
         interval_seconds: is_continuous.then_some(1),
         ..Request::default()
@@ -45,7 +45,7 @@ fn scene(is_continuous: bool) -> Scene {
 }
 
 fn request(scene: &mut Scene) -> &mut Request {
-    scene.wanted.backup.as_mut().unwrap()
+    scene.desired.backup.as_mut().unwrap()
 }
 
 fn cron_job(scene: &mut Scene, revision: &str, scheduled: Option<Timestamp>) {
@@ -55,7 +55,7 @@ fn cron_job(scene: &mut Scene, revision: &str, scheduled: Option<Timestamp>) {
         "status": { "lastScheduleTime": scheduled },
     });
     let object = Object::from(CronJob::decode_value(&written).unwrap());
-    scene.seen.live.insert(object.id(), object);
+    scene.observed.live.insert(object.id(), object);
 }
 
 fn pod(task: Task, owner: &str, answer: &Value) -> MoverPod {
@@ -70,8 +70,8 @@ fn pod(task: Task, owner: &str, answer: &Value) -> MoverPod {
 
 fn job(scene: &mut Scene, second: i64, state: JobState, report: &Value) {
     let name = format!("job-{second}");
-    scene.seen.movers.push(pod(Task::Backup, &name, report));
-    scene.seen.jobs.push(BackupJob {
+    scene.observed.movers.push(pod(Task::Backup, &name, report));
+    scene.observed.jobs.push(BackupJob {
         uid: name.clone(),
         name,
         resource_version: "1".to_owned(),
@@ -94,7 +94,7 @@ fn succeed(scene: &mut Scene, second: i64) {
 }
 
 fn fail(scene: &mut Scene) {
-    let (at, message) = (scene.seen.time, String::new());
+    let (at, message) = (scene.observed.time, String::new());
     let report = json!({ "failed": { "cause": "StoreFull", "message": "no space" } });
     job(
         scene,
@@ -107,13 +107,16 @@ fn fail(scene: &mut Scene) {
 /// An archiver that works, except for `changes`.
 fn archiver(scene: &mut Scene, changes: &Value) {
     let mut status =
-        json!({ "streaming": true, "ranges": [{ "from": at(500), "to": scene.seen.time }] });
+        json!({ "streaming": true, "ranges": [{ "from": at(500), "to": scene.observed.time }] });
     status
         .as_object_mut()
         .unwrap()
         .extend(changes.as_object().unwrap().clone());
-    scene.seen.movers.retain(|pod| pod.task != Task::Archive);
-    scene.seen.movers.push(pod(Task::Archive, "", &status));
+    scene
+        .observed
+        .movers
+        .retain(|pod| pod.task != Task::Archive);
+    scene.observed.movers.push(pod(Task::Archive, "", &status));
 }
 
 fn starts(scene: &mut Scene) -> bool {
@@ -133,8 +136,8 @@ fn reason(scene: &mut Scene, kind: &str) -> String {
 /// Stores the status as the API server does, and returns the reasons of the events.
 fn record(scene: &mut Scene) -> Vec<String> {
     let status = scene.plan().status;
-    let events = event::of_change(&scene.seen.status, &status);
-    scene.seen.status = serde_json::from_value(json!(status)).unwrap();
+    let events = event::of_change(&scene.observed.status, &status);
+    scene.observed.status = serde_json::from_value(json!(status)).unwrap();
     events.into_iter().map(|it| it.reason).collect()
 }
 
@@ -147,7 +150,7 @@ fn a_shard_is_backed_up_around_a_resharding_but_not_for_each_gap_within_it() {
         let mut spec = ShardSpec::default();
         spec.backups.needed_after = Some(Time(at(needed_after)));
         spec.backups.expects_gaps = expects_gaps;
-        scene.wanted.shard = Some(Shard { spec });
+        scene.desired.shard = Some(Shard { spec });
         succeed(scene, 900);
         archiver(scene, &json!({ "needsBackupSince": at(990) }));
         assert_eq!(starts(scene), expected, "{needed_after} {expects_gaps}");
@@ -156,7 +159,7 @@ fn a_shard_is_backed_up_around_a_resharding_but_not_for_each_gap_within_it() {
 
 fn succeed_with(scene: &mut Scene, second: i64, field: &str, value: Value) {
     succeed(scene, second);
-    let pod = scene.seen.movers.last_mut().unwrap();
+    let pod = scene.observed.movers.last_mut().unwrap();
     let mut report: Value = serde_json::from_str(pod.answer.given().unwrap()).unwrap();
     report["completed"][field] = value;
     pod.answer = Answer::Given(report.to_string());
@@ -179,7 +182,7 @@ fn a_held_backup_is_reported_with_the_gap_after_it_until_it_is_released() {
     let observe = |scene: &mut Scene| {
         record(scene);
         let status = scene.plan().status;
-        assert_eq!(status.backup, scene.seen.status.backup);
+        assert_eq!(status.backup, scene.observed.status.backup);
         let stored = status.backup.clone().unwrap();
         let seconds = |it: &RecoverableRange| {
             let to = it.to.as_ref().map(|to| to.0.as_second());
@@ -228,7 +231,7 @@ fn a_displaced_group_reports_its_fork_and_backs_up_there() {
 fn outdated_data_is_degraded_until_a_backup_reaches_the_prefix() {
     let (scene, why) = (&mut scene(false), fork::outdated("1"));
     let restore = json!({ "stage": "Promoted", "history": "a:1" });
-    scene.seen.status.restore = serde_json::from_value(restore).unwrap();
+    scene.observed.status.restore = serde_json::from_value(restore).unwrap();
     let assert_degraded = |scene: &mut Scene| {
         record(scene);
         let status = scene.plan().status;
@@ -238,7 +241,7 @@ fn outdated_data_is_degraded_until_a_backup_reaches_the_prefix() {
     };
     succeed_in_fork(scene, 900, &why);
     assert_degraded(scene);
-    scene.seen.movers.clear();
+    scene.observed.movers.clear();
     assert_degraded(scene);
     fail(scene);
     assert_degraded(scene);
@@ -257,10 +260,10 @@ fn the_first_backup_starts_once_and_is_remembered_without_its_job() {
     job(scene, 900, JobState::Active, &Value::Null);
     assert!(!starts(scene));
     assert_eq!(reason(scene, "BackedUp"), "NotYet");
-    scene.seen.jobs.clear();
+    scene.observed.jobs.clear();
     succeed(scene, 900);
     assert_eq!(record(scene), ["BackupCompleted"]);
-    scene.seen.jobs.clear();
+    scene.observed.jobs.clear();
     assert!(!starts(scene));
     assert_eq!(reason(scene, "BackedUp"), "AsWanted");
     let backups = scene.plan().status.backup.unwrap().backups;
@@ -275,8 +278,8 @@ fn no_backup_starts_while_suspended_hibernated_or_restoring() {
     let changes: [fn(&mut Scene); 3] = [
         |scene| request(scene).is_suspended = true,
         |scene| {
-            scene.wanted.pods.lifecycle.hibernated = true;
-            scene.seen.data.clear();
+            scene.desired.pods.lifecycle.hibernated = true;
+            scene.observed.data.clear();
             scene.live(0, "", 0);
         },
         |scene| (0..3).for_each(|pod| scene.pod(pod).facts.role = None),
@@ -295,9 +298,9 @@ fn failures_back_off_until_the_spec_changes_and_leave_the_group_ready() {
     record(scene);
     for minutes in [2, 10, 60] {
         fail(scene);
-        scene.seen.time += SignedDuration::from_mins(minutes - 1);
+        scene.observed.time += SignedDuration::from_mins(minutes - 1);
         assert!(!starts(scene), "{minutes}");
-        scene.seen.time += SignedDuration::from_mins(1);
+        scene.observed.time += SignedDuration::from_mins(1);
         assert!(starts(scene), "{minutes}");
     }
     fail(scene);
@@ -320,9 +323,9 @@ fn only_a_job_that_is_both_stuck_and_outdated_is_deleted() {
         job(scene, 900, JobState::Active, &Value::Null);
         cron_job(scene, revision, None);
         if is_stuck {
-            let pod = &mut scene.seen.movers[0].facts;
+            let pod = &mut scene.observed.movers[0].facts;
             pod.main = MainContainer::NeverRan;
-            scene.seen.mover_warnings = vec![format!("{}: FailedMount", pod.name)];
+            scene.observed.mover_warnings = vec![format!("{}: FailedMount", pod.name)];
             assert_eq!(reason(scene, "BackedUp"), "PodsStuck");
         }
         assert_eq!(scene.steps(), vec!["DeleteObject Job/job-900"; deleted]);
@@ -335,7 +338,7 @@ fn a_scheduled_backup_is_overdue_after_an_hour() {
     succeed(scene, 500);
     cron_job(scene, "one", Some(at(900)));
     assert_eq!(reason(scene, "BackedUp"), "AsWanted");
-    scene.seen.time = at(4600);
+    scene.observed.time = at(4600);
     assert_eq!(reason(scene, "BackedUp"), "BackupOverdue");
     assert!(starts(scene));
     succeed(scene, 4600);
@@ -349,7 +352,7 @@ fn an_old_backup_is_overdue_although_the_cron_job_reports_no_later_run() {
     succeed(scene, 500);
     cron_job(scene, "one", Some(at(499)));
     for (second, expected) in [(5400, "AsWanted"), (5600, "BackupOverdue")] {
-        scene.seen.time = at(second);
+        scene.observed.time = at(second);
         assert_eq!(reason(scene, "BackedUp"), expected);
         assert_eq!(starts(scene), expected != "AsWanted");
     }
@@ -370,7 +373,7 @@ fn suspended_backups_are_never_overdue() {
             ..Request::of(&resolved).unwrap()
         };
         succeed(scene, 500);
-        scene.seen.time = at(1_000_000);
+        scene.observed.time = at(1_000_000);
         assert_eq!(reason(scene, "BackedUp"), expected);
         assert_eq!(starts(scene), !suspend);
         // The alert also compares the last backup with this metric.
@@ -381,7 +384,7 @@ fn suspended_backups_are_never_overdue() {
 #[test]
 fn a_refused_hibernation_does_not_stop_backups() {
     let scene = &mut scene(false);
-    scene.wanted.pods.lifecycle.hibernated = true;
+    scene.desired.pods.lifecycle.hibernated = true;
     assert!(starts(scene));
 }
 
@@ -410,9 +413,9 @@ fn an_archiver_is_replaced_once_it_falls_silent_but_not_if_it_never_answered() {
             scene.plan();
         }
         let (address, message) = (node(9), String::new());
-        scene.seen.movers[0].answer = Answer::Missing(Error::Unreachable { address, message });
+        scene.observed.movers[0].answer = Answer::Missing(Error::Unreachable { address, message });
         for (second, is_due) in [(1030, false), (1049, false), (1050, true)] {
-            scene.seen.time = at(second);
+            scene.observed.time = at(second);
             assert_eq!(
                 deletions(scene),
                 vec![10; usize::from(is_due && has_answered)]
@@ -426,12 +429,12 @@ fn a_backup_pod_on_a_lost_node_is_deleted_and_then_forced() {
     let scene = &mut scene(false);
     job(scene, 900, JobState::Active, &Value::Null);
     assert!(deletions(scene).is_empty());
-    scene.seen.movers[0].facts.hindrance = Some(Hindrance::SilentKubelet);
+    scene.observed.movers[0].facts.hindrance = Some(Hindrance::SilentKubelet);
     assert_eq!(deletions(scene), [10]);
-    let pod = &mut scene.seen.movers[0].facts;
+    let pod = &mut scene.observed.movers[0].facts;
     (pod.terminating, pod.gone_by) = (true, Some(at(1010)));
     assert!(deletions(scene).is_empty());
-    scene.seen.time = at(1030);
+    scene.observed.time = at(1030);
     assert_eq!(deletions(scene), [0]);
 }
 
@@ -453,7 +456,7 @@ fn a_backup_follows_the_start_of_the_archive_and_each_gap() {
         succeed(scene, since + 5);
         assert!(!starts(scene));
     }
-    scene.seen.time = at(1200);
+    scene.observed.time = at(1200);
     assert!(starts(scene), "the last backup did not close the gap");
 }
 
@@ -465,7 +468,7 @@ fn the_archive_of_a_former_group_counts_only_while_the_archiver_follows_this_one
     assert!(!starts(scene), "the backup would precede the new run");
     for streaming in [true, false] {
         archiver(scene, &json!({ "streaming": streaming }));
-        scene.seen.status = scene.plan().status;
+        scene.observed.status = scene.plan().status;
         assert_eq!(reason(scene, "Archiving"), "AsWanted");
     }
 }
@@ -494,9 +497,9 @@ fn one_missed_answer_of_the_archiver_is_not_reported() {
     let scene = &mut scene(true);
     archiver(scene, &json!({}));
     record(scene);
-    scene.seen.movers[0].answer = Answer::NotAsked;
+    scene.observed.movers[0].answer = Answer::NotAsked;
     for (second, expected) in [(1005, "AsWanted"), (1031, "Unobserved")] {
-        scene.seen.time = at(second);
+        scene.observed.time = at(second);
         assert_eq!(reason(scene, "Archiving"), expected);
     }
 }
@@ -507,9 +510,9 @@ fn a_growing_archive_does_not_change_the_status() {
     succeed(scene, 500);
     archiver(scene, &json!({}));
     record(scene);
-    scene.seen.time = at(2000);
+    scene.observed.time = at(2000);
     archiver(scene, &json!({ "lagMillis": 700 }));
-    assert_eq!(scene.plan().status, scene.seen.status);
+    assert_eq!(scene.plan().status, scene.observed.status);
     assert_eq!(scene.steps(), [""; 0]);
 }
 
@@ -522,7 +525,7 @@ fn the_status_describes_only_the_store_in_the_spec() {
     request(scene).store = "there".into();
     let stored = scene.plan().status.backup.unwrap();
     assert!(stored.backups.is_empty() && stored.recoverable.is_empty());
-    scene.wanted.backup = None;
+    scene.desired.backup = None;
     assert_eq!(scene.plan().status.backup, None);
     assert_eq!(
         ["BackedUp", "Archiving"].map(|it| reason(scene, it)),

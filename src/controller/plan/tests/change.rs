@@ -6,13 +6,13 @@ use jiff::SignedDuration;
 
 use super::scene::{Scene, blank, data_pod, follower, master, node};
 use crate::controller::{
-    memory::{AcceptedMove, Attempt, Setting},
     observe::{Hindrance, Phase},
     plan::{
-        input::view::Situation,
+        input::view::GroupView,
         pods::{disruption::may_be_evicted, roll::hand_over, scale},
         step::{Action, ApiRequest, Removal},
     },
+    state::{AcceptedMove, Attempt, Setting},
 };
 
 /// All pods are of revision r1, and r2 is wanted.
@@ -67,7 +67,7 @@ fn nobody_else_is_taken_down_while_one_is_down() {
     scene.pod(2).facts.ready = true;
     scene.data(2, blank());
     assert_eq!(scene.steps(), [""; 0]);
-    scene.seen.data.remove(2);
+    scene.observed.data.remove(2);
     assert!(
         scene
             .steps()
@@ -78,7 +78,7 @@ fn nobody_else_is_taken_down_while_one_is_down() {
 
 /// Lets a pod's exporter end again and again, or run.
 fn break_exporter(scene: &mut Scene, ordinal: u16, is_broken: bool) {
-    let now = scene.seen.time;
+    let now = scene.observed.time;
     let facts = &mut scene.pod(ordinal).facts;
     (facts.ready, facts.readiness_since) = (!is_broken, Some(now));
     facts.hindrance = is_broken.then_some(Hindrance::Sidecar);
@@ -98,7 +98,7 @@ fn broken_exporters_do_not_hold_up_the_roll_that_mends_them() {
                 "{broken:?}"
             );
             // Nobody is to evict a server that the roll counts on.
-            let budget = may_be_evicted(&Situation::of(&scene.wanted, &scene.seen));
+            let budget = may_be_evicted(&GroupView::of(&scene.desired, &scene.observed));
             assert!(budget.is_err(), "{broken:?}");
             let last = scene.plan().steps.pop().unwrap().action;
             let is_deleted = matches!(
@@ -129,17 +129,17 @@ fn broken_exporters_do_not_hold_up_the_roll_that_mends_them() {
 #[test]
 fn a_broken_exporter_does_not_hold_up_the_scaling_in_that_its_repair_waits_for() {
     let mut scene = stale();
-    scene.wanted.data = 1;
+    scene.desired.data = 1;
     break_exporter(&mut scene, 0, true);
     assert_eq!(
-        scale::of_record(&Situation::of(&scene.wanted, &scene.seen)),
+        scale::of_record(&GroupView::of(&scene.desired, &scene.observed)),
         1
     );
     for index in 0..3 {
         scene.report(index).nodes.truncate(1);
     }
     assert_eq!(
-        scale::data_now(&Situation::of(&scene.wanted, &scene.seen)),
+        scale::data_now(&GroupView::of(&scene.desired, &scene.observed)),
         2
     );
 }
@@ -148,7 +148,7 @@ fn a_broken_exporter_does_not_hold_up_the_scaling_in_that_its_repair_waits_for()
 fn a_pod_on_a_dead_node_holds_up_the_roll_but_not_the_repair_of_one_that_is_down() {
     for revision in ["r1", "r2"] {
         let mut scene = stale();
-        let long_ago = scene.seen.time - SignedDuration::from_hours(1);
+        let long_ago = scene.observed.time - SignedDuration::from_hours(1);
         scene.mute_data(2);
         let facts = &mut scene.pod(2).facts;
         (facts.terminating, facts.gone_by) = (true, Some(long_ago));
@@ -203,7 +203,7 @@ fn a_duke_that_was_asked_is_given_time() {
     let mut scene = stale();
     renew(&mut scene, 1);
     renew(&mut scene, 2);
-    scene.memory.outcomes.failover_asked = Some(scene.seen.at);
+    scene.state.outcomes.failover_asked = Some(scene.observed.at);
     assert_eq!(scene.steps(), [""; 0]);
     scene.wait(hand_over::FAILOVER_PAUSE);
     assert_eq!(scene.steps(), ["FailOver by 10.0.1.1"]);
@@ -214,11 +214,11 @@ fn asked(from: u16, attempts: u32) -> Scene {
     let mut scene = stale();
     renew(&mut scene, 1);
     renew(&mut scene, 2);
-    scene.memory.outcomes.failover_asked = Some(scene.seen.at);
-    scene.memory.outcomes.accepted_move = Some(AcceptedMove {
+    scene.state.outcomes.failover_asked = Some(scene.observed.at);
+    scene.state.outcomes.accepted_move = Some(AcceptedMove {
         from: node(from),
         why: String::new(),
-        at: scene.seen.at,
+        at: scene.observed.at,
         attempts,
     });
     scene
@@ -241,7 +241,7 @@ fn a_hand_over_that_comes_to_nothing_is_tried_ever_more_seldom() {
 fn another_master_or_one_that_is_being_deleted_or_an_order_waits_no_longer_for_that() {
     let (other, mut deleted, mut ordered) = (asked(1, 9), asked(0, 9), asked(0, 9));
     deleted.pod(0).facts.terminating = true;
-    ordered.seen.switchover = Some("pipeline-tea-1".to_owned());
+    ordered.observed.switchover = Some("pipeline-tea-1".to_owned());
     for mut scene in [other, deleted, ordered] {
         scene.wait(hand_over::FAILOVER_PAUSE);
         let steps = scene.steps();
@@ -295,13 +295,13 @@ fn a_stuck_pod_of_the_wanted_revision_holds_the_others_back() {
 fn nothing_is_rolled_before_the_new_template_was_seen() {
     let mut scene = stale();
     let mut live = scene
-        .seen
-        .stateful_set(&scene.wanted.names)
+        .observed
+        .stateful_set(&scene.desired.names)
         .unwrap()
         .clone();
     live.metadata.generation = Some(2);
     let object = crate::kubernetes::kind::Object::StatefulSet(std::sync::Arc::new(live));
-    scene.seen.live.insert(object.id(), object);
+    scene.observed.live.insert(object.id(), object);
     assert_eq!(scene.steps(), [""; 0]);
 }
 
@@ -336,13 +336,13 @@ fn a_master_whose_kubelet_is_dead_hands_over_to_a_pod_that_services_lead_to() {
 #[test]
 fn a_master_whose_sidecar_stays_away_hands_over_to_a_pod_whose_own_stays() {
     let mut scene = Scene::settled(3, 3);
-    let now = Some(scene.seen.time);
+    let now = Some(scene.observed.time);
     scene.pod(1).facts.readiness_since = now;
     scene.pod(2).facts.readiness_since = now;
     break_exporter(&mut scene, 0, true);
-    scene.seen.time += Duration::from_secs(10);
+    scene.observed.time += Duration::from_secs(10);
     assert_eq!(scene.steps(), [""; 0], "the others have just come back");
-    scene.seen.time += Duration::from_mins(1);
+    scene.observed.time += Duration::from_mins(1);
     assert_eq!(scene.steps(), ["FailOver by 10.0.1.1 to 10.0.0.2"]);
     break_exporter(&mut scene, 0, true);
     assert_eq!(scene.steps(), [""; 0], "it may be back in a moment");
@@ -353,7 +353,7 @@ fn a_pod_beyond_the_wanted_number_is_not_rolled() {
     let mut scene = Scene::settled(3, 3);
     let mut extra = data_pod(3);
     extra.facts.revision = "old".to_owned();
-    scene.seen.data.push(extra);
+    scene.observed.data.push(extra);
     assert!(
         scene
             .steps()
@@ -365,7 +365,7 @@ fn a_pod_beyond_the_wanted_number_is_not_rolled() {
 #[test]
 fn a_directive_is_set_where_it_differs_and_a_refused_one_once() {
     let mut scene = Scene::settled(2, 3);
-    scene.wanted.config.live = BTreeMap::from([("maxmemory".to_owned(), "1mb".to_owned())]);
+    scene.desired.config.live = BTreeMap::from([("maxmemory".to_owned(), "1mb".to_owned())]);
     let mut same = master(100);
     same.config
         .insert("maxmemory".to_owned(), "1048576".to_owned());
@@ -377,7 +377,7 @@ fn a_directive_is_set_where_it_differs_and_a_refused_one_once() {
         directive: "maxmemory".to_owned(),
     };
     let refusal = Some("ERR no".to_owned());
-    scene.memory.outcomes.attempts.insert(
+    scene.state.outcomes.attempts.insert(
         setting,
         Attempt {
             value: "1mb".to_owned(),
@@ -399,7 +399,7 @@ fn a_directive_is_set_where_it_differs_and_a_refused_one_once() {
 fn a_duke_with_another_setting_is_told() {
     let mut scene = Scene::settled(3, 3);
     let option = "down-after-milliseconds".to_owned();
-    scene.wanted.config.duke_settings = BTreeMap::from([(option.clone(), "2000".to_owned())]);
+    scene.desired.config.duke_settings = BTreeMap::from([(option.clone(), "2000".to_owned())]);
     for index in 0..3 {
         let value = if index == 1 { "1000" } else { "2000" };
         scene

@@ -11,9 +11,9 @@ use crate::{
     },
     controller::{
         client_access::Decision,
-        memory::Memory,
-        plan::{config::credentials::client::is_master_silent, input::view::Situation},
+        plan::{config::credentials::client::is_master_silent, input::view::GroupView},
         report::event,
+        state::ReconcileState,
     },
     render::client,
 };
@@ -29,7 +29,7 @@ fn guarded(access: &ClientAccess) -> Scene {
 }
 
 fn want(scene: &mut Scene, access: &ClientAccess) {
-    scene.wanted.credentials.clients = Some(Decision::from(access.clone()));
+    scene.desired.credentials.clients = Some(Decision::from(access.clone()));
 }
 
 /// A server says who may log in, or that it does not tell.
@@ -90,7 +90,8 @@ fn every_server_is_told_at_once_and_the_status_waits_for_them() {
 #[test]
 fn nobody_is_told_a_password_that_a_silent_master_may_not_know() {
     let mut scene = guarded(&client::access(["old", "new"]));
-    let is_silent = |scene: &Scene| is_master_silent(&Situation::of(&scene.wanted, &scene.seen));
+    let is_silent =
+        |scene: &Scene| is_master_silent(&GroupView::of(&scene.desired, &scene.observed));
     assert!(!is_silent(&scene));
     scene.mute_data(0);
     assert!(is_silent(&scene));
@@ -139,7 +140,7 @@ fn config_get_is_granted_and_revoked_on_running_servers_without_leaving_ready() 
     assert_eq!(phase, Phase::Ready);
 
     scene
-        .wanted
+        .desired
         .credentials
         .clients
         .as_mut()
@@ -173,7 +174,7 @@ fn servers_that_take_no_passwords_are_told_of_once_when_there_are_some() {
 fn what_is_wrong_with_the_users_secret_is_told_and_costs_nothing() {
     let one = client::access(["one"]);
     let mut scene = guarded(&one);
-    scene.wanted.credentials.clients = Some(Decision {
+    scene.desired.credentials.clients = Some(Decision {
         missing: Some((Reason::PasswordUnusable, "Secret/app is missing".to_owned())),
         ..one.into()
     });
@@ -190,7 +191,7 @@ fn what_is_wrong_with_the_users_secret_is_told_and_costs_nothing() {
 fn generated() -> Scene {
     let mut scene = guarded(&client::access(["one"]));
     scene
-        .wanted
+        .desired
         .credentials
         .clients
         .as_mut()
@@ -207,7 +208,7 @@ fn warning_after(scene: &mut Scene, refusals: u64, has_served: bool) -> Option<S
     };
     (report.usage.refused_logins, report.usage.has_served) = (refusals, has_served);
     scene.data(0, report);
-    scene.seen.status = scene.plan().status;
+    scene.observed.status = scene.plan().status;
     let (reason, message, phase) = scene.said(ConditionType::SpecAccepted);
     assert_eq!(phase, Phase::Ready);
     (reason == "SpecWarning").then_some(message)
@@ -219,11 +220,11 @@ fn refused_logins_name_the_secret_and_the_opt_out_until_a_client_is_served() {
     assert_eq!(warning_after(&mut scene, 4, false), None);
     let warning = warning_after(&mut scene, 5, false).unwrap();
     assert!(warning.contains("Secret/pipeline-tea-auth") && warning.contains("noPassword: true"));
-    let status = scene.seen.status.clone();
-    scene.memory = Memory::default();
+    let status = scene.observed.status.clone();
+    scene.state = ReconcileState::default();
     warning_after(&mut scene, 900, false);
     assert_eq!(
-        scene.seen.status, status,
+        scene.observed.status, status,
         "a restart or more refusals change nothing"
     );
     assert_eq!(warning_after(&mut scene, 901, true), None);
@@ -234,11 +235,11 @@ fn refused_logins_name_the_secret_and_the_opt_out_until_a_client_is_served() {
 fn the_warning_ends_with_the_refusals_and_is_only_for_a_generated_password() {
     let mut scene = generated();
     assert!(warning_after(&mut scene, 9, false).is_some());
-    scene.seen.at += Duration::from_mins(7);
+    scene.observed.at += Duration::from_mins(7);
     assert_eq!(warning_after(&mut scene, 9, false), None);
     assert!(warning_after(&mut scene, 10, false).is_some());
     scene
-        .wanted
+        .desired
         .credentials
         .clients
         .as_mut()
@@ -250,7 +251,7 @@ fn the_warning_ends_with_the_refusals_and_is_only_for_a_generated_password() {
 #[test]
 fn a_spec_that_cannot_be_followed_changes_no_password() {
     let mut scene = guarded(&client::access(["one"]));
-    scene.wanted.credentials.clients = None;
+    scene.desired.credentials.clients = None;
     assert_eq!(scene.steps(), [""; 0]);
 }
 

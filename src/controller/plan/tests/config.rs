@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 use super::scene::{Scene, blank, follower, master};
 use crate::{
     controller::{
-        memory::{Attempt, Setting},
         observe::{Answer, Phase},
         plan::{
             config::{config_file::decide, settings::Settings},
-            input::{config::ConfigFile, view::Situation},
+            input::{config::ConfigFile, view::GroupView},
             pods::disruption::may_be_evicted,
         },
+        state::{Attempt, Setting},
     },
     redis_client::node::{NodeReport, WriteLog},
     render::server_config::{Candidate, Files, NAME_DIRECTIVE, name_of, with_tls},
@@ -47,7 +47,7 @@ fn asked_for(text: &str) -> Scene {
     for ordinal in 0..3 {
         restart(&mut scene, ordinal, FORMER);
     }
-    scene.wanted.config.file = ConfigFile {
+    scene.desired.config.file = ConfigFile {
         text: text.to_owned(),
         live: String::new(),
     };
@@ -99,14 +99,14 @@ fn a_changed_line_is_tried_by_one_pod_and_then_given_to_all() {
     assert_eq!(scene.files().text_of("pipeline-tea-1"), FORMER);
     assert_eq!(scene.write_files(), ["DeletePod pipeline-tea-2"]);
 
-    let gone = scene.seen.data.pop().unwrap();
+    let gone = scene.observed.data.pop().unwrap();
     scene.write_files();
     assert_eq!(
         scene.files().text_of("pipeline-tea-2"),
         CHANGED,
         "until it is back"
     );
-    scene.seen.data.push(gone);
+    scene.observed.data.push(gone);
     scene.pod(2).facts.uid = "later".to_owned();
     restart(&mut scene, 2, CHANGED);
     assert_eq!(scene.write_files(), [WRITE]);
@@ -123,7 +123,7 @@ fn a_line_that_is_refused_stops_one_pod_and_is_in_nobody_elses_file() {
     // Processes end, pods are replaced, the operator starts anew: the others have the former text.
     for ordinal in [0, 1] {
         fail(&mut scene, ordinal);
-        scene.memory = crate::controller::memory::Memory::default();
+        scene.state = crate::controller::state::ReconcileState::default();
         scene.write_files();
         let pod = format!("pipeline-tea-{ordinal}");
         assert_eq!(scene.files().text_of(&pod), FORMER);
@@ -146,7 +146,7 @@ fn a_line_that_is_refused_stops_one_pod_and_is_in_nobody_elses_file() {
 fn a_server_that_loads_is_told_nothing_yet() {
     let mut scene = asked_for(FORMER);
     let wish = ("maxmemory".to_owned(), "1mb".to_owned());
-    scene.wanted.config.live = [wish].into();
+    scene.desired.config.live = [wish].into();
     let mut told = |loading| {
         let report = started(follower(0, 100), FORMER);
         scene.data(2, NodeReport { loading, ..report });
@@ -168,7 +168,7 @@ fn whoever_starts_reads_what_running_servers_wrote_last() {
     let logs = "appendonly".to_owned();
     let mut text = |wish: &str, told: &str| {
         scene
-            .wanted
+            .desired
             .config
             .live
             .insert(logs.clone(), wish.to_owned());
@@ -193,7 +193,7 @@ fn who_is_silent_may_have_a_log_that_is_newer_than_all_else() {
     let former = format!("{FORMER}appendonly yes\n");
     prove(&mut scene, &former, 3);
     scene
-        .wanted
+        .desired
         .config
         .live
         .insert("appendonly".to_owned(), "no".to_owned());
@@ -207,9 +207,9 @@ fn who_is_silent_may_have_a_log_that_is_newer_than_all_else() {
 /// A server that is to read a log starts empty if there is none, and one that is not to if there is nothing else.
 #[test]
 fn a_group_that_is_down_starts_with_the_kind_of_data_that_it_has() {
-    for (before, wanted) in [("no", "yes"), ("yes", "no")] {
+    for (before, desired) in [("no", "yes"), ("yes", "no")] {
         let line = |value: &str| format!("appendonly {value}\n");
-        let text = format!("{CHANGED}{}", line(wanted));
+        let text = format!("{CHANGED}{}", line(desired));
         let mut scene = asked_for(&text);
         prove(&mut scene, &format!("{FORMER}{}", line(before)), 3);
         for ordinal in 0..3 {
@@ -221,10 +221,10 @@ fn a_group_that_is_down_starts_with_the_kind_of_data_that_it_has() {
         let ordinal = tried.pod.trim_start_matches("pipeline-tea-");
         let logs = "appendonly".to_owned();
         scene
-            .wanted
+            .desired
             .config
             .live
-            .insert(logs.clone(), wanted.to_owned());
+            .insert(logs.clone(), desired.to_owned());
         let mut up = |ordinal, report, told: &str| {
             let mut report = started(report, &text);
             report.config.insert(logs.clone(), told.to_owned());
@@ -232,10 +232,10 @@ fn a_group_that_is_down_starts_with_the_kind_of_data_that_it_has() {
             scene.write_files();
             scene.files().proven
         };
-        let others = up(ordinal.parse().unwrap(), blank(), wanted);
+        let others = up(ordinal.parse().unwrap(), blank(), desired);
         assert_eq!(others, tried.text, "they may have more");
         assert_eq!(up(0, master(100), before), tried.text);
-        assert_eq!(up(0, master(100), wanted), text);
+        assert_eq!(up(0, master(100), desired), text);
     }
 }
 
@@ -244,7 +244,7 @@ fn pods_speak_tls_whose_group_refuses_a_line() {
     let mut scene = asked_for(CHANGED);
     scene.write_files();
     fail(&mut scene, 2);
-    scene.wanted.config.file.text = with_tls(CHANGED);
+    scene.desired.config.file.text = with_tls(CHANGED);
     scene.write_files();
     let files = scene.files();
     assert_eq!(files.proven, with_tls(FORMER));
@@ -262,13 +262,13 @@ fn a_pod_that_starts_while_the_group_gives_up_tls_is_left_alone() {
     let mut scene = asked_for(&with_tls(FORMER));
     scene.write_files();
     scene.mute_data(2);
-    scene.wanted.config.file.text = FORMER.to_owned();
+    scene.desired.config.file.text = FORMER.to_owned();
     scene.write_files();
     let files = scene.files();
     assert_eq!(files.proven, FORMER);
     assert_eq!(files.outdated, [].into());
     // The other way round it would never be ready.
-    scene.wanted.config.file.text = with_tls(FORMER);
+    scene.desired.config.file.text = with_tls(FORMER);
     scene.write_files();
     assert_eq!(scene.files().outdated.len(), 1);
 }
@@ -278,7 +278,7 @@ fn a_line_that_is_taken_out_again_lets_the_pod_come_back() {
     let mut scene = asked_for(CHANGED);
     scene.write_files();
     fail(&mut scene, 2);
-    scene.wanted.config.file.text = FORMER.to_owned();
+    scene.desired.config.file.text = FORMER.to_owned();
     scene.write_files();
     let files = scene.files();
     assert_eq!(files.candidate, None);
@@ -296,7 +296,7 @@ fn a_corrected_line_is_tried_by_the_same_pod() {
     scene.write_files();
     fail(&mut scene, 2);
     let right = CHANGED.replace("nowhere", "there");
-    scene.wanted.config.file.text.clone_from(&right);
+    scene.desired.config.file.text.clone_from(&right);
     scene.write_files();
     let tried = candidate(&scene).unwrap();
     assert_eq!((tried.pod.as_str(), tried.text), ("pipeline-tea-2", right));
@@ -306,7 +306,7 @@ fn a_corrected_line_is_tried_by_the_same_pod() {
 #[test]
 fn nothing_is_tried_while_running_servers_refuse_what_they_take_live() {
     let mut scene = asked_for(&format!("maxmemory banana\n{CHANGED}"));
-    scene.wanted.config.live = BTreeMap::from([("maxmemory".to_owned(), "banana".to_owned())]);
+    scene.desired.config.live = BTreeMap::from([("maxmemory".to_owned(), "banana".to_owned())]);
     let sent = scene.write_files();
     assert!(
         sent.iter().all(|step| step.starts_with("SetNode")),
@@ -322,14 +322,14 @@ fn nothing_is_tried_while_running_servers_refuse_what_they_take_live() {
     };
     let refusal = tried(Some("ERR argument must be a memory value"));
     scene
-        .memory
+        .state
         .outcomes
         .attempts
         .insert(setting.clone(), refusal);
     assert_eq!(scene.write_files(), [""; 0]);
     assert!(applied(&mut scene).1.contains("must be a memory value"));
 
-    scene.memory.outcomes.attempts.insert(setting, tried(None));
+    scene.state.outcomes.attempts.insert(setting, tried(None));
     assert_eq!(scene.write_files(), [WRITE]);
 }
 
@@ -367,7 +367,7 @@ fn in_a_group_that_is_down_one_pod_tries_the_text() {
 fn a_group_without_a_first_master_has_nothing_to_prove_with() {
     let mut scene = Scene::fresh(3, 3);
     prove(&mut scene, CHANGED, 3);
-    scene.wanted.config.file.text = FORMER.to_owned();
+    scene.desired.config.file.text = FORMER.to_owned();
     for ordinal in 0..3 {
         scene.mute_data(ordinal);
     }
@@ -434,11 +434,11 @@ fn a_pod_that_has_never_answered_is_no_proof() {
 fn nobody_starts_with_a_log_before_it_is_whole() {
     const LOGGED: &str = "databases 16\nappendonly yes\n";
     let mut scene = Scene::settled(1, 3);
-    scene.wanted.pods.persists = true;
+    scene.desired.pods.persists = true;
     scene.live(1, "r2", 3);
     prove(&mut scene, FORMER, 1);
-    scene.wanted.config.file.text = LOGGED.to_owned();
-    scene.wanted.config.live = [("appendonly".to_owned(), "yes".to_owned())].into();
+    scene.desired.config.file.text = LOGGED.to_owned();
+    scene.desired.config.live = [("appendonly".to_owned(), "yes".to_owned())].into();
     assert_eq!(scene.deleted(), [""; 0], "it has no log yet");
     for (log, told) in [
         (WriteLog::BeingWritten, "is writing its initial AOF"),
@@ -454,7 +454,7 @@ fn nobody_starts_with_a_log_before_it_is_whole() {
         assert_eq!(scene.files().text_of("pipeline-tea-0"), FORMER);
         let (_, message) = applied(&mut scene);
         assert!(message.contains(told), "{message}");
-        let now = Situation::of(&scene.wanted, &scene.seen);
+        let now = GroupView::of(&scene.desired, &scene.observed);
         assert!(may_be_evicted(&now).is_err(), "{told}");
         scene.pod(0).facts.terminating = true;
         assert_eq!(scene.write_files(), [""; 0], "its successor reads the file");
@@ -480,14 +480,14 @@ fn a_directive_that_is_taken_away_is_remembered_until_every_server_is_rid_of_it(
         live: "maxmemory save".to_owned(),
         ..scene.files()
     });
-    scene.wanted.config.file.live = "save".to_owned();
+    scene.desired.config.file.live = "save".to_owned();
     let answer = std::mem::replace(&mut scene.pod(2).answer, Answer::NotAsked);
     let live = |scene: &mut Scene, differs| {
         let settings = Settings {
             differs,
             ..Settings::default()
         };
-        let now = Situation::of(&scene.wanted, &scene.seen);
+        let now = GroupView::of(&scene.desired, &scene.observed);
         decide(&now, &settings, None).live
     };
     assert_eq!(live(&mut scene, false), "save maxmemory");

@@ -13,7 +13,7 @@ fn diverged(mut report: NodeReport) -> NodeReport {
 fn a_requested_switchover_to_it_is_refused() {
     let mut scene = Scene::settled(3, 3);
     scene.data(1, diverged(follower(0, 100)));
-    scene.seen.switchover = Some("pipeline-tea-1".to_owned());
+    scene.observed.switchover = Some("pipeline-tea-1".to_owned());
     assert_eq!(scene.steps(), [""; 0]);
     scene.wait(PATIENCE);
     let answer = scene.plan().answers.remove(0);

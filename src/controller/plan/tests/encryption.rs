@@ -12,7 +12,7 @@ use crate::{
         config::settings::encryption,
         input::{
             tls::{Offer, Wish},
-            view::Situation,
+            view::GroupView,
         },
         step::{Action, DukeCommand, ServerCommand},
     },
@@ -45,10 +45,10 @@ fn bundle(offer: &Offer, encryption: Encryption) -> Bundle {
 /// A group whose pods can speak TLS, with a Secret that says `present`.
 fn group(present: Option<Bundle>, offered: Offer, goal: Encryption) -> Scene {
     let mut scene = Scene::settled(3, 3);
-    let data = scene.seen.data.iter().map(|pod| pod.facts.uid.clone());
-    let dukes = scene.seen.dukes.iter().map(|pod| pod.facts.uid.clone());
+    let data = scene.observed.data.iter().map(|pod| pod.facts.uid.clone());
+    let dukes = scene.observed.dukes.iter().map(|pod| pod.facts.uid.clone());
     let speaking = data.chain(dukes).collect();
-    scene.wanted.config.encryption = Some(Wish {
+    scene.desired.config.encryption = Some(Wish {
         offer: Ok(offered),
         warning: None,
         client_auth: ClientAuth::None,
@@ -63,12 +63,12 @@ fn group(present: Option<Bundle>, offered: Offer, goal: Encryption) -> Scene {
 }
 
 fn wish(scene: &mut Scene) -> &mut Wish {
-    scene.wanted.config.encryption.as_mut().unwrap()
+    scene.desired.config.encryption.as_mut().unwrap()
 }
 
 /// The Secret that the plan wants.
-fn wanted(scene: &Scene) -> Option<Bundle> {
-    encryption::decide(&Situation::of(&scene.wanted, &scene.seen))
+fn desired(scene: &Scene) -> Option<Bundle> {
+    encryption::decide(&GroupView::of(&scene.desired, &scene.observed))
 }
 
 /// All servers and Dukes are as the Secret says.
@@ -138,22 +138,22 @@ fn a_group_without_tls_hears_nothing_of_it() {
             .all(|known| known.type_ != kind)
     );
     assert_eq!(told(&mut scene), [""; 0]);
-    assert_eq!(wanted(&scene), None);
+    assert_eq!(desired(&scene), None);
 }
 
 #[test]
 fn a_new_group_is_encrypted_from_the_beginning_and_one_that_serves_is_not_at_once() {
     let offered = offer("one", &["a"]);
     let mut scene = Scene::fresh(3, 3);
-    scene.seen.data.clear();
-    scene.seen.dukes.clear();
+    scene.observed.data.clear();
+    scene.observed.dukes.clear();
     let mut serving = group(None, offered.clone(), Encryption::Required);
-    scene.wanted = serving.wanted.clone();
+    scene.desired = serving.desired.clone();
     wish(&mut serving).speaking.clear();
     let all = bundle(&offered, Encryption::Required);
-    assert_eq!(wanted(&scene), Some(all));
+    assert_eq!(desired(&scene), Some(all));
     let first = bundle(&offered, Encryption::Offered);
-    assert_eq!(wanted(&serving), Some(first));
+    assert_eq!(desired(&serving), Some(first));
 }
 
 #[test]
@@ -163,14 +163,14 @@ fn a_lost_secret_is_written_again_as_far_as_servers_rely_on_it() {
     for encryption in [Encryption::Links, Encryption::Required] {
         let before = bundle(&offered, encryption);
         obey(&mut scene, &before);
-        assert_eq!(wanted(&scene), Some(before));
+        assert_eq!(desired(&scene), Some(before));
     }
     // One says it for all; while all are silent those that stand keep what they have.
     scene.mute_data(0);
-    assert!(wanted(&scene).is_some());
+    assert!(desired(&scene).is_some());
     scene.mute_data(1);
     scene.mute_data(2);
-    assert_eq!(wanted(&scene), None);
+    assert_eq!(desired(&scene), None);
     assert!(
         scene
             .said(ConditionType::TlsReady)
@@ -180,7 +180,10 @@ fn a_lost_secret_is_written_again_as_far_as_servers_rely_on_it() {
     for ordinal in 0..3 {
         scene.crash(ordinal);
     }
-    assert_eq!(wanted(&scene), Some(bundle(&offered, Encryption::Required)));
+    assert_eq!(
+        desired(&scene),
+        Some(bundle(&offered, Encryption::Required))
+    );
 }
 
 #[test]
@@ -221,7 +224,7 @@ fn a_group_that_serves_is_encrypted_step_by_step() {
 
     // Servers first, then the Dukes, and the Secret last.
     assert_eq!(told(&mut scene), each("tls-replication=yes"));
-    assert_eq!(wanted(&scene), Some(at(Encryption::Offered)));
+    assert_eq!(desired(&scene), Some(at(Encryption::Offered)));
     obey(&mut scene, &at(Encryption::Links));
     for index in 0..3 {
         let value = Encryption::Offered.as_str().to_owned();
@@ -229,14 +232,14 @@ fn a_group_that_serves_is_encrypted_step_by_step() {
         scene.report(index).settings.insert(option, value);
     }
     assert_eq!(told(&mut scene), ["duke encryption=links"; 3]);
-    assert_eq!(wanted(&scene), Some(at(Encryption::Offered)));
+    assert_eq!(desired(&scene), Some(at(Encryption::Offered)));
     obey(&mut scene, &at(Encryption::Links));
-    assert_eq!(wanted(&scene), Some(at(Encryption::Links)));
+    assert_eq!(desired(&scene), Some(at(Encryption::Links)));
 
     wish(&mut scene).present = Some(at(Encryption::Links));
     assert_eq!(told(&mut scene), each("port=0"));
     obey(&mut scene, &at(Encryption::Required));
-    assert_eq!(wanted(&scene), Some(at(Encryption::Required)));
+    assert_eq!(desired(&scene), Some(at(Encryption::Required)));
     wish(&mut scene).present = Some(at(Encryption::Required));
     assert_eq!(told(&mut scene), [""; 0]);
     let (reason, message, phase) = scene.said(ConditionType::TlsReady);
@@ -270,14 +273,14 @@ fn another_authority_is_trusted_by_all_before_anybody_shows_its_certificate() {
     let mut certificates = Vec::new();
     for _ in 0..4 {
         obey(&mut scene, &present);
-        present = wanted(&scene).unwrap();
+        present = desired(&scene).unwrap();
         wish(&mut scene).present = Some(present.clone());
         certificates.push((
             present.certificate.chain.clone(),
             present.authorities.concat(),
         ));
         // Nothing goes on before everybody has read it.
-        assert_eq!(wanted(&scene).as_ref(), Some(&present));
+        assert_eq!(desired(&scene).as_ref(), Some(&present));
         let (reason, ..) = scene.said(ConditionType::TlsReady);
         let is_last = certificates.len() == 4;
         assert_eq!(reason, if is_last { "AsWanted" } else { "NotYet" });
@@ -298,13 +301,17 @@ fn an_authority_that_comes_together_with_its_certificate_is_trusted_first_as_wel
     let first = bundle(&old, Encryption::Required);
     let mut scene = group(Some(first.clone()), new, Encryption::Required);
     obey(&mut scene, &first);
-    let joined = wanted(&scene).unwrap();
+    let joined = desired(&scene).unwrap();
     assert_eq!(joined.certificate.chain, "one.crt");
     assert_eq!(joined.authorities.concat(), "ab");
     wish(&mut scene).present = Some(joined.clone());
-    assert_eq!(wanted(&scene).as_ref(), Some(&joined), "nobody has read it");
+    assert_eq!(
+        desired(&scene).as_ref(),
+        Some(&joined),
+        "nobody has read it"
+    );
     obey(&mut scene, &joined);
-    assert_eq!(wanted(&scene).unwrap().certificate.chain, "two.crt");
+    assert_eq!(desired(&scene).unwrap().certificate.chain, "two.crt");
 }
 
 #[test]
@@ -321,10 +328,10 @@ fn an_expired_certificate_is_replaced_although_those_who_ask_for_it_answer_nobod
         scene.mute_data(index);
         scene.mute_duke(index.into());
     }
-    assert_eq!(wanted(&scene).unwrap().certificate.chain, "one.crt");
+    assert_eq!(desired(&scene).unwrap().certificate.chain, "one.crt");
     wish(&mut scene).has_expired = true;
     wish(&mut scene).is_urgent = true;
-    let next = wanted(&scene).unwrap();
+    let next = desired(&scene).unwrap();
     assert_eq!(next.certificate.chain, "two.crt");
     assert_eq!(next.authorities.concat(), "ab");
 }
@@ -338,17 +345,21 @@ fn clients_are_asked_for_certificates_when_replicas_and_dukes_have_one_to_show()
     wish(&mut scene).client_auth = ClientAuth::Require;
     let why = "Secret/app: tls.crt may not be shown to servers".to_owned();
     wish(&mut scene).offer = Err((Reason::CertificateUnusable, why));
-    assert_eq!(wanted(&scene).as_ref(), Some(&first));
+    assert_eq!(desired(&scene).as_ref(), Some(&first));
     assert_eq!(told(&mut scene), [""; 0]);
 
     wish(&mut scene).offer = Ok(new.clone());
-    let second = wanted(&scene).unwrap();
+    let second = desired(&scene).unwrap();
     assert_eq!(second, bundle(&new, Encryption::Required));
     wish(&mut scene).present = Some(second.clone());
-    assert_eq!(wanted(&scene).as_ref(), Some(&second), "nobody has read it");
+    assert_eq!(
+        desired(&scene).as_ref(),
+        Some(&second),
+        "nobody has read it"
+    );
     obey(&mut scene, &second);
     assert_eq!(told(&mut scene), each("tls-auth-clients=yes"));
-    let third = wanted(&scene).unwrap();
+    let third = desired(&scene).unwrap();
     assert_eq!(third.client_auth, ClientAuth::Require);
 
     // That is not so before the last Duke has read it.
@@ -372,7 +383,7 @@ fn clients_are_asked_for_certificates_when_replicas_and_dukes_have_one_to_show()
     // Nobody has to be ready for the way back.
     wish(&mut scene).client_auth = ClientAuth::None;
     wish(&mut scene).offer = Err((Reason::CertificateUnusable, String::new()));
-    assert_eq!(wanted(&scene), Some(second));
+    assert_eq!(desired(&scene), Some(second));
 }
 
 #[test]
@@ -385,7 +396,7 @@ fn a_renewed_certificate_is_read_without_a_restart_and_tried_again_until_it_is_t
     );
     obey(&mut scene, &bundle(&old, Encryption::Required));
     let renewed = bundle(&new, Encryption::Required);
-    assert_eq!(wanted(&scene).as_ref(), Some(&renewed));
+    assert_eq!(desired(&scene).as_ref(), Some(&renewed));
     wish(&mut scene).present = Some(renewed.clone());
     let lines = told(&mut scene);
     assert_eq!(lines.len(), 3);
@@ -396,8 +407,8 @@ fn a_renewed_certificate_is_read_without_a_restart_and_tried_again_until_it_is_t
             "{line}"
         );
     }
-    let now = scene.seen.at;
-    scene.memory.outcomes.told_of_tls = (0..3).map(|ordinal| (node(ordinal), now)).collect();
+    let now = scene.observed.at;
+    scene.state.outcomes.told_of_tls = (0..3).map(|ordinal| (node(ordinal), now)).collect();
     assert_eq!(told(&mut scene), [""; 0], "the kubelet takes its time");
     scene.wait(std::time::Duration::from_secs(5));
     assert_eq!(told(&mut scene).len(), 3);
@@ -411,7 +422,7 @@ fn a_certificate_that_cannot_be_used_changes_nothing_and_says_so() {
     obey(&mut scene, &present);
     let why = "Secret/app: tls.key does not match tls.crt".to_owned();
     wish(&mut scene).offer = Err((Reason::CertificateUnusable, why));
-    assert_eq!(wanted(&scene), Some(present));
+    assert_eq!(desired(&scene), Some(present));
     assert_eq!(told(&mut scene), [""; 0]);
     let (reason, message, phase) = scene.said(ConditionType::TlsReady);
     assert_eq!(
@@ -423,14 +434,14 @@ fn a_certificate_that_cannot_be_used_changes_nothing_and_says_so() {
 
 /// What a group is kept with while its spec is refused: its budget, and its certificate.
 fn kept(scene: &mut Scene) -> (String, String) {
-    let names = scene.wanted.names.clone();
+    let names = scene.desired.names.clone();
     let live = [
         Object::DisruptionBudget(Arc::default()),
         Object::Secret(Arc::default()),
     ];
     for (object, name) in live.into_iter().zip([names.data(), names.tls_secret()]) {
         let kind = object.kind();
-        scene.seen.live.insert(ObjectId { kind, name }, object);
+        scene.observed.live.insert(ObjectId { kind, name }, object);
     }
     let steps = scene.refuse().steps;
     let text = |kind: Kind, place: &str| {
@@ -487,7 +498,7 @@ fn a_change_of_authority_is_hurried_and_not_called_done_between_its_steps() {
     for _ in 0..3 {
         obey(&mut scene, &present);
         assert_eq!(scene.said(ConditionType::TlsReady).0, "NotYet");
-        present = wanted(&scene).unwrap();
+        present = desired(&scene).unwrap();
         wish(&mut scene).present = Some(present.clone());
         assert!(!scene.renewals_within(11).is_empty());
     }

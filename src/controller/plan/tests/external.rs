@@ -20,7 +20,7 @@ fn add_service(scene: &mut Scene, name: &str, pod: &str, address: Option<&str>) 
         "metadata": {
             "name": name,
             "labels": { (label::EXTERNAL): "Pod" },
-            "creationTimestamp": scene.seen.time.to_string(),
+            "creationTimestamp": scene.observed.time.to_string(),
         },
         "spec": {
             "type": "LoadBalancer",
@@ -30,8 +30,8 @@ fn add_service(scene: &mut Scene, name: &str, pod: &str, address: Option<&str>) 
         "status": { "loadBalancer": { "ingress": [{ "ip": address }] } },
     });
     let object = Object::from(Service::decode_value(&service).unwrap());
-    scene.seen.live.insert(object.id(), object);
-    scene.wanted.discovery.external.push(name.to_owned());
+    scene.observed.live.insert(object.id(), object);
+    scene.desired.discovery.external.push(name.to_owned());
 }
 
 fn sent(plan: &Plan) -> Vec<String> {
@@ -86,11 +86,11 @@ fn dukes_get_all_addresses_during_the_delay_because_they_may_promote_any_pod() {
     add_service(&mut scene, "b", "pipeline-tea-1", Some("192.0.2.2"));
     scene.report(0).external = Some(BTreeMap::new());
     let delay = jiff::SignedDuration::from_mins(1);
-    scene.wanted.discovery.external_delay = Some(delay);
+    scene.desired.discovery.external_delay = Some(delay);
     assert_eq!(sent(&scene.plan()).len(), 2);
     assert_eq!(scene.said(ConditionType::Exposed).0, "AddressPending");
 
     // The status lists no address, as after its loss.
-    scene.seen.time += delay;
+    scene.observed.time += delay;
     assert_eq!(scene.said(ConditionType::Exposed).0, "AsWanted");
 }

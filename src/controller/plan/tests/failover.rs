@@ -6,9 +6,9 @@ use super::scene::{Scene, blank, follower, master, node};
 use crate::{
     api::FailoverKind,
     controller::{
-        memory::AcceptedMove,
         observe::MainContainer,
         plan::step::{Action, ApiRequest},
+        state::AcceptedMove,
     },
     redis_client::duke::Account,
 };
@@ -50,10 +50,10 @@ fn labels_that_are_ahead_of_the_status_are_not_put_back_in_haste() {
 #[test]
 fn an_order_is_told_with_its_reason_as_long_as_it_can_be_the_cause() {
     let mut scene = changed();
-    scene.memory.outcomes.accepted_move = Some(AcceptedMove {
+    scene.state.outcomes.accepted_move = Some(AcceptedMove {
         from: node(0),
         why: "its pod is of an old revision".to_owned(),
-        at: scene.seen.at,
+        at: scene.observed.at,
         attempts: 1,
     });
     let why = "its pod is of an old revision".to_owned();
@@ -61,10 +61,10 @@ fn an_order_is_told_with_its_reason_as_long_as_it_can_be_the_cause() {
     scene.wait(Duration::from_mins(1));
     assert_eq!(told(&mut scene).0, FailoverKind::Unknown);
     // Of another master.
-    scene.memory.outcomes.accepted_move = Some(AcceptedMove {
+    scene.state.outcomes.accepted_move = Some(AcceptedMove {
         from: node(2),
         why: String::new(),
-        at: scene.seen.at,
+        at: scene.observed.at,
         attempts: 1,
     });
     assert_eq!(told(&mut scene).0, FailoverKind::Unknown);
@@ -73,11 +73,11 @@ fn an_order_is_told_with_its_reason_as_long_as_it_can_be_the_cause() {
 #[test]
 fn an_operator_that_was_just_started_finds_a_person_s_order_on_the_pipeline() {
     let mut scene = changed();
-    scene.seen.switchover = Some("pipeline-tea-1 ".to_owned());
+    scene.observed.switchover = Some("pipeline-tea-1 ".to_owned());
     let (kind, cause) = told(&mut scene);
     assert_eq!(kind, FailoverKind::Order);
     assert!(cause.contains("kubernetes.lol/switchover-to"), "{cause}");
-    scene.seen.switchover = Some("pipeline-tea-2".to_owned());
+    scene.observed.switchover = Some("pipeline-tea-2".to_owned());
     assert_eq!(told(&mut scene).0, FailoverKind::Unknown);
 }
 
@@ -101,13 +101,13 @@ fn a_master_that_was_lost_is_told_from_one_that_was_stopped() {
 #[test]
 fn of_a_pod_that_is_gone_is_told_what_was_seen_and_nothing_else() {
     let mut scene = changed();
-    scene.seen.data.remove(0);
+    scene.observed.data.remove(0);
     assert_eq!(told(&mut scene).0, FailoverKind::Unknown);
-    scene.memory.status.living_master = Some(node(0));
+    scene.state.status.living_master = Some(node(0));
     assert_eq!(told(&mut scene).0, FailoverKind::Outage);
-    let uid = scene.seen.status.data_nodes[0].uid.clone();
-    scene.seen.ended.insert(uid);
-    scene.memory.status.living_master = Some(node(0));
+    let uid = scene.observed.status.data_nodes[0].uid.clone();
+    scene.observed.ended.insert(uid);
+    scene.state.status.living_master = Some(node(0));
     let stopped = "pipeline-tea-0 was stopped".to_owned();
     assert_eq!(told(&mut scene), (FailoverKind::Order, stopped));
 }
@@ -116,8 +116,8 @@ fn of_a_pod_that_is_gone_is_told_what_was_seen_and_nothing_else() {
 #[test]
 fn what_dukes_tell_of_a_change_is_added_to_it() {
     let mut scene = changed();
-    scene.seen.status = scene.plan().status;
-    let last = &scene.seen.status.failovers[0];
+    scene.observed.status = scene.plan().status;
+    let last = &scene.observed.status.failovers[0];
     assert_eq!((last.kind, last.timings), (FailoverKind::Unknown, None));
     let evidence = "2 of 3 Dukes were refused by it".to_owned();
     let stages = [("detection", 3), ("agreement", 1), ("election", 4)];
@@ -127,8 +127,8 @@ fn what_dukes_tell_of_a_change_is_added_to_it() {
         stages: stages.into(),
     });
     scene.report(0).given_up_bytes = Some(70);
-    scene.seen.status = scene.plan().status;
-    let last = scene.seen.status.failovers[0].clone();
+    scene.observed.status = scene.plan().status;
+    let last = scene.observed.status.failovers[0].clone();
     assert_eq!(
         (last.kind, last.evidence),
         (FailoverKind::Outage, Some(evidence))
@@ -141,18 +141,21 @@ fn what_dukes_tell_of_a_change_is_added_to_it() {
     // Of a Duke that is started anew nothing is heard any more.
     scene.report(1).account = None;
     scene.report(0).given_up_bytes = None;
-    assert_eq!(scene.plan().status, scene.seen.status);
+    assert_eq!(scene.plan().status, scene.observed.status);
     // Nor does what is told of one change belong to another.
-    scene.seen.status.failovers[0].epoch = 6;
+    scene.observed.status.failovers[0].epoch = 6;
     scene.report(0).given_up_bytes = Some(90);
-    assert_eq!(scene.plan().status.failovers, scene.seen.status.failovers);
+    assert_eq!(
+        scene.plan().status.failovers,
+        scene.observed.status.failovers
+    );
 }
 
 #[test]
 fn a_change_is_told_once() {
     let mut scene = changed();
     let first = scene.plan().status;
-    scene.seen.status = first.clone();
+    scene.observed.status = first.clone();
     scene.wait(Duration::from_mins(1));
     assert_eq!(scene.plan().status.failovers, first.failovers);
 }
@@ -180,7 +183,7 @@ fn a_lost_master_is_told_as_such_however_late_its_successor_comes_and_is_recorde
     scene.plan();
     scene.data(1, follower(0, 100));
     scene.data(2, follower(0, 100));
-    scene.seen.data.remove(0);
+    scene.observed.data.remove(0);
     // Nobody has taken its place yet.
     scene.plan();
     scene.dukes_know(1, 1, 7);

@@ -16,14 +16,14 @@ use crate::{
         StoreSpec, condition, follow::Origin, mover::Task,
     },
     controller::{
-        memory::Memory,
         observe::{Answer, mover::MoverPod},
         plan::{
-            input::view::Situation,
+            input::view::GroupView,
             pods::disruption,
             step::{Action, ApiRequest, LATER},
             update::selection::Selection,
         },
+        state::ReconcileState,
     },
     kubernetes::kind::Object,
     redis_client::node::NodeReport,
@@ -40,11 +40,11 @@ const OTHER: &str = "bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb";
 const NOTHING: [&str; 0] = [];
 
 fn origin(scene: &Scene) -> &Origin {
-    scene.wanted.master.follow.origin.as_deref().unwrap()
+    scene.desired.master.follow.origin.as_deref().unwrap()
 }
 
 fn set_origin(scene: &mut Scene, origin: Origin) {
-    let name = origin.task().name(&scene.wanted.names);
+    let name = origin.task().name(&scene.desired.names);
     let mut service = Service::default();
     service.metadata.name = Some(name.clone());
     service.spec.get_or_insert_default().cluster_ip = Some(node(MOVER).ip().to_string());
@@ -52,11 +52,11 @@ fn set_origin(scene: &mut Scene, origin: Origin) {
     deployment.metadata.name = Some(name);
     deployment.status = Some(DeploymentStatus::default());
     for object in [Object::from(service), deployment.into()] {
-        scene.seen.live.insert(object.id(), object);
+        scene.observed.live.insert(object.id(), object);
     }
-    scene.wanted.master.follow.has_standby = origin.task() == Task::Link;
-    scene.wanted.master.follow.origin = Some(Box::new(origin));
-    scene.seen.status.observed_generation = scene.seen.spec_generation;
+    scene.desired.master.follow.has_standby = origin.task() == Task::Link;
+    scene.desired.master.follow.origin = Some(Box::new(origin));
+    scene.observed.status.observed_generation = scene.observed.spec_generation;
 }
 
 fn set_standby(scene: &mut Scene, promote: Promote) {
@@ -64,7 +64,7 @@ fn set_standby(scene: &mut Scene, promote: Promote) {
 }
 
 fn mover_reports(scene: &mut Scene, status: &Value) {
-    scene.seen.movers = vec![MoverPod {
+    scene.observed.movers = vec![MoverPod {
         facts: data_pod(MOVER).facts,
         task: origin(scene).task(),
         owner: None,
@@ -97,12 +97,12 @@ fn all_report(scene: &mut Scene, report: &NodeReport) {
 
 /// One reconcile by a newly started operator. Stores the status and returns the steps.
 fn pass(scene: &mut Scene) -> Vec<String> {
-    scene.memory = Memory::default();
+    scene.state = ReconcileState::default();
     let plan = scene.plan();
-    scene.seen.status = plan.status.clone();
+    scene.observed.status = plan.status.clone();
     for step in &plan.steps {
         if let Action::Api(ApiRequest::RecordSeed { status, .. }) = &step.action {
-            scene.seen.status = (**status).clone();
+            scene.observed.status = (**status).clone();
         }
     }
     lines(&plan)
@@ -114,7 +114,7 @@ fn only(kind: &str, mut steps: Vec<String>) -> Vec<String> {
 }
 
 fn progress(scene: &Scene) -> &FollowStatus {
-    origin(scene).progress(&scene.seen.status).unwrap()
+    origin(scene).progress(&scene.observed.status).unwrap()
 }
 
 fn next_stage(scene: &mut Scene) -> Stage {
@@ -155,13 +155,13 @@ fn copied_restore() -> Scene {
 /// A standby in sync.
 fn standby() -> Scene {
     let mut scene = Scene::fresh(3, 0);
-    scene.wanted.dukes = 3;
+    scene.desired.dukes = 3;
     set_standby(&mut scene, Promote::Never);
     mover_reports(&mut scene, &link(HISTORY));
     assert_eq!(next_stage(&mut scene), Stage::Following);
     all_report(&mut scene, &copy(100));
     assert_eq!(only("LabelPod", pass(&mut scene)).len(), 3);
-    for pod in &mut scene.seen.data {
+    for pod in &mut scene.observed.data {
         pod.facts.role = Some("replica".to_owned());
     }
     scene
@@ -169,7 +169,7 @@ fn standby() -> Scene {
 
 fn request_promotion(scene: &mut Scene, promote: Promote) {
     set_standby(scene, promote);
-    scene.seen.dukes = (0..3).map(duke_pod).collect();
+    scene.observed.dukes = (0..3).map(duke_pod).collect();
 }
 
 fn lose_source(scene: &mut Scene) {
@@ -184,7 +184,7 @@ fn lose_source(scene: &mut Scene) {
 #[test]
 fn a_restore_gets_a_master_only_when_every_server_is_complete() {
     let mut scene = new_restore();
-    scene.wanted.master.durability = Durability::Acked;
+    scene.desired.master.durability = Durability::Acked;
     assert_eq!(pass(&mut scene), NOTHING);
     assert_eq!(pass(&mut scene)[0], "Replicate 10.0.0.1 10.0.0.100:6379");
     all_report(&mut scene, &copy(100));
@@ -212,7 +212,7 @@ fn a_restore_gets_a_master_only_when_every_server_is_complete() {
     scene.data(2, master(114));
     scene.dukes_know(2, 1, 1);
     assert_eq!(next_stage(&mut scene), Stage::Promoted);
-    scene.wanted.master.follow.origin = None;
+    scene.desired.master.follow.origin = None;
     let status = scene.plan().status;
     assert_eq!(status.restore.unwrap().stage, Stage::Promoted);
     assert_eq!(
@@ -254,7 +254,7 @@ fn replay_errors_and_data_above_maxmemory_block_a_restore_but_not_new_pods() {
 #[test]
 fn an_oom_kill_is_named_until_the_server_has_all_the_data() {
     let mut scene = copied_restore();
-    scene.pod(1).facts.oom_killed_at = Some(scene.seen.time);
+    scene.pod(1).facts.oom_killed_at = Some(scene.observed.time);
     scene.mute_data(1);
     assert_eq!(reason(&mut scene), degraded("MemoryLimitTooLow"));
     scene.data(1, copy(100));
@@ -267,7 +267,7 @@ fn an_oom_kill_is_named_until_the_server_has_all_the_data() {
 #[test]
 fn a_copy_from_an_earlier_mover_or_spec_does_not_count() {
     let mut scene = copied_restore();
-    scene.seen.spec_generation = Some(2);
+    scene.observed.spec_generation = Some(2);
     assert_eq!(next_stage(&mut scene), Stage::Following);
     mover_reports(
         &mut scene,
@@ -302,10 +302,10 @@ fn data_on_a_volume_is_overwritten_only_with_consent() {
     assert_eq!(pass(&mut scene), NOTHING);
     assert_eq!(reason(&mut scene), degraded("ExistingData"));
 
-    let request = scene.wanted.master.follow.origin.take();
+    let request = scene.desired.master.follow.origin.take();
     assert_eq!(only("Promote", scene.steps()), ["Promote 10.0.0.2"]);
-    scene.wanted.master.follow.origin = request;
-    scene.seen.order = Some("replace".to_owned());
+    scene.desired.master.follow.origin = request;
+    scene.observed.order = Some("replace".to_owned());
     assert!(scene.plan().answers[0].granted);
     assert_eq!(next_stage(&mut scene), Stage::Following);
 }
@@ -314,7 +314,7 @@ fn data_on_a_volume_is_overwritten_only_with_consent() {
 fn a_user_cannot_select_a_partial_copy_as_master() {
     let mut scene = copied_restore();
     all_report(&mut scene, &copy(10));
-    scene.seen.order = Some("pipeline-tea-0".to_owned());
+    scene.observed.order = Some("pipeline-tea-0".to_owned());
     assert!(!scene.plan().answers[0].granted);
     assert_eq!(scene.steps(), NOTHING);
 }
@@ -334,10 +334,13 @@ fn an_outdated_status_never_demotes_a_master() {
 fn a_standby_in_sync_is_ready_and_at_rest() {
     let mut scene = standby();
     all_report(&mut scene, &copy(900));
-    scene.seen.time += LATER;
+    scene.observed.time += LATER;
     let plan = scene.plan();
     assert_eq!(lines(&plan), NOTHING);
-    assert_eq!((&plan.status, plan.requeue), (&scene.seen.status, LATER));
+    assert_eq!(
+        (&plan.status, plan.requeue),
+        (&scene.observed.status, LATER)
+    );
     assert_eq!(
         (plan.status.phase, plan.status.master),
         (Some(Phase::Ready), None)
@@ -362,7 +365,7 @@ fn a_restarted_server_is_attached_again_at_the_port_that_it_can_use() {
 #[test]
 fn a_standby_gives_up_pods_only_while_its_source_is_available() {
     let may_evict =
-        |it: &Scene| disruption::may_be_evicted(&Situation::of(&it.wanted, &it.seen)).is_ok();
+        |it: &Scene| disruption::may_be_evicted(&GroupView::of(&it.desired, &it.observed)).is_ok();
     let mut scene = standby();
     scene.pod(2).facts.revision = "outdated".to_owned();
     assert_eq!(scene.deleted(), ["pipeline-tea-2"]);
@@ -379,9 +382,9 @@ fn a_standby_gives_up_pods_only_while_its_source_is_available() {
 #[test]
 fn an_unrelated_source_is_accepted_only_with_consent() {
     let mut scene = standby();
-    scene.seen.order = Some("replace".to_owned());
+    scene.observed.order = Some("replace".to_owned());
     assert!(!scene.plan().answers[0].granted, "consent in advance");
-    scene.seen.order = None;
+    scene.observed.order = None;
     let mut diverged = link(OTHER);
     diverged["problem"] = json!({"cause": "SourceDiverged", "message": "the source is empty"});
     mover_reports(&mut scene, &diverged);
@@ -389,7 +392,7 @@ fn an_unrelated_source_is_accepted_only_with_consent() {
     assert_eq!(progress(&scene).history.as_deref(), Some(HISTORY));
     assert_eq!(reason(&mut scene), degraded("SourceChanged"));
 
-    scene.seen.order = Some("replace".to_owned());
+    scene.observed.order = Some("replace".to_owned());
     assert!(scene.plan().answers[0].granted);
     pass(&mut scene);
     assert_eq!(progress(&scene).history.as_deref(), Some(OTHER));
@@ -417,7 +420,14 @@ fn promotion_needs_dukes_a_current_fence_and_the_last_write() {
     for status in [link(HISTORY), fenced(HISTORY, 101), fenced(OTHER, 100)] {
         mover_reports(&mut scene, &status);
         assert_eq!(next_stage(&mut scene), Stage::Following);
-        assert!(scene.seen.status.waiting_for.concat().contains("fenced"));
+        assert!(
+            scene
+                .observed
+                .status
+                .waiting_for
+                .concat()
+                .contains("fenced")
+        );
     }
     mover_reports(&mut scene, &fenced(HISTORY, 100));
     assert_eq!(next_stage(&mut scene), Stage::Promoting);
@@ -426,12 +436,12 @@ fn promotion_needs_dukes_a_current_fence_and_the_last_write() {
 #[test]
 fn a_recorded_promotion_survives_interruptions_and_a_reverted_spec() {
     let mut scene = standby();
-    scene.wanted.master.durability = Durability::Acked;
+    scene.desired.master.durability = Durability::Acked;
     request_promotion(&mut scene, Promote::WhenFenced);
     mover_reports(&mut scene, &fenced(HISTORY, 100));
     assert_eq!(next_stage(&mut scene), Stage::Promoting);
     set_standby(&mut scene, Promote::Never);
-    scene.seen.movers.clear();
+    scene.observed.movers.clear();
     all_report(&mut scene, &restarted(HISTORY, 90, 1));
     scene.data(1, restarted(HISTORY, 100, 1));
     for _ in 0..2 {
@@ -444,7 +454,10 @@ fn a_recorded_promotion_survives_interruptions_and_a_reverted_spec() {
     scene.dukes_know(1, 3, 3);
     assert_eq!(next_stage(&mut scene), Stage::Promoted);
     for kind in [ConditionType::DataLost, ConditionType::Following] {
-        assert_eq!(condition::holds(&scene.seen.status.conditions, kind), None);
+        assert_eq!(
+            condition::holds(&scene.observed.status.conditions, kind),
+            None
+        );
     }
 }
 
@@ -453,7 +466,7 @@ fn a_forced_promotion_takes_the_fullest_server_and_reports_the_last_contact() {
     let mut scene = standby();
     lose_source(&mut scene);
     pass(&mut scene);
-    scene.seen.movers.clear();
+    scene.observed.movers.clear();
     request_promotion(&mut scene, Promote::Force);
     assert_eq!(next_stage(&mut scene), Stage::Promoting);
     all_report(&mut scene, &blank());
@@ -470,53 +483,53 @@ fn a_forced_promotion_takes_the_fullest_server_and_reports_the_last_contact() {
 #[test]
 fn a_serving_group_becomes_a_standby_with_consent_and_after_its_dukes_stop() {
     let dukes = |it: &Scene| {
-        let mut state = Memory::default();
+        let mut state = ReconcileState::default();
         Selection::of(
-            &it.wanted,
-            &it.seen,
+            &it.desired,
+            &it.observed,
             &mut state.config,
             &mut state.pods,
             &state.observations,
         )
-        .wanted
+        .desired
         .dukes
     };
     let mut scene = Scene::settled(3, 3);
     set_standby(&mut scene, Promote::Never);
     assert_eq!(pass(&mut scene), NOTHING);
     assert_eq!(reason(&mut scene), degraded("ExistingData"));
-    scene.seen.order = Some("replace".to_owned());
+    scene.observed.order = Some("replace".to_owned());
     assert_eq!((next_stage(&mut scene), dukes(&scene)), (Stage::Pending, 3));
-    assert!(scene.seen.status.master.is_some());
+    assert!(scene.observed.status.master.is_some());
 
     mover_reports(&mut scene, &link(HISTORY));
-    scene.wanted.pods.lifecycle.paused = true;
+    scene.desired.pods.lifecycle.paused = true;
     assert_eq!(next_stage(&mut scene), Stage::Pending);
-    scene.wanted.pods.lifecycle.paused = false;
+    scene.desired.pods.lifecycle.paused = false;
     assert_eq!(
         (next_stage(&mut scene), dukes(&scene)),
         (Stage::Demoting, 0)
     );
-    scene.seen.order = None;
+    scene.observed.order = None;
     assert_eq!(pass(&mut scene), ["LabelPod pipeline-tea-0 nothing"]);
-    scene.seen.dukes.clear();
+    scene.observed.dukes.clear();
     assert_eq!(only("Replicate", pass(&mut scene)).len(), 3);
     assert_eq!(progress(&scene).stage, Stage::Demoting);
     all_report(&mut scene, &copy(100));
     assert_eq!(next_stage(&mut scene), Stage::Following);
-    assert_eq!(scene.seen.status.last_master, None);
+    assert_eq!(scene.observed.status.last_master, None);
 }
 
 #[test]
 fn a_read_only_group_is_ready_once_its_master_is_fenced() {
     let mut scene = Scene::settled(1, 3);
-    scene.wanted.master.follow.read_only = true;
-    scene.wanted.config.live = [("min-replicas-to-write".to_owned(), "999".to_owned())].into();
+    scene.desired.master.follow.read_only = true;
+    scene.desired.config.live = [("min-replicas-to-write".to_owned(), "999".to_owned())].into();
     assert_eq!(
         scene.steps(),
         ["SetNode 10.0.0.1 min-replicas-to-write 999"]
     );
-    let config = scene.wanted.config.live.clone();
+    let config = scene.desired.config.live.clone();
     scene.data(
         0,
         NodeReport {
@@ -545,7 +558,7 @@ fn a_standby_names_the_settings_that_applications_would_lose() {
         status["sourceSettings"] = settings;
         mover_reports(&mut scene, &status);
         pass(&mut scene);
-        scene.seen.status.standby.clone().unwrap().findings
+        scene.observed.status.standby.clone().unwrap().findings
     };
     let same =
         json!({"databases": "4", "maxmemory-policy": "noeviction", "notify-keyspace-events": ""});
@@ -565,8 +578,8 @@ fn replace_is_never_taken_for_the_name_of_a_pod() {
         (false, "no restore or standby"),
     ] {
         let mut scene = Scene::settled(3, 3);
-        scene.wanted.master.follow.has_standby = has_standby;
-        scene.seen.order = Some("replace".to_owned());
+        scene.desired.master.follow.has_standby = has_standby;
+        scene.observed.order = Some("replace".to_owned());
         let answer = scene.plan().answers.remove(0);
         assert!(
             !answer.granted && answer.note.starts_with(expected),

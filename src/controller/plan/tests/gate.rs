@@ -7,7 +7,7 @@ use crate::{
     controller::{
         observe::{ClaimFacts, MainContainer},
         plan::{
-            input::view::Situation,
+            input::view::GroupView,
             pods::disruption::{may_be_evicted, may_lose, removal},
             step::Removal,
         },
@@ -24,13 +24,17 @@ fn stale(data: u16) -> Scene {
 
 /// Why the pod of an ordinal has to stay; nothing if it may go.
 fn refusal(scene: &Scene, ordinal: u16) -> String {
-    let now = Situation::of(&scene.wanted, &scene.seen);
-    let pod = scene.seen.data.iter().find(|pod| pod.ordinal == ordinal);
+    let now = GroupView::of(&scene.desired, &scene.observed);
+    let pod = scene
+        .observed
+        .data
+        .iter()
+        .find(|pod| pod.ordinal == ordinal);
     may_lose(&now, pod.unwrap()).err().unwrap_or_default()
 }
 
 fn is_closed(scene: &Scene) -> bool {
-    may_be_evicted(&Situation::of(&scene.wanted, &scene.seen)).is_err()
+    may_be_evicted(&GroupView::of(&scene.desired, &scene.observed)).is_err()
 }
 
 /// What may be wrong with a group of three, and what is said of it when pod 2 is to go.
@@ -44,7 +48,7 @@ const TROUBLES: [Trouble; 15] = [
         scene.pod(1).facts.ready = false;
     }),
     ("pipeline-tea-1 does not exist", |scene| {
-        scene.seen.data.remove(1);
+        scene.observed.data.remove(1);
     }),
     ("pipeline-tea-1 is not in sync", |scene| {
         scene.data(1, blank());
@@ -114,7 +118,7 @@ fn nobody_is_evicted_while_pods_that_are_ready_lack_data() {
         spoil(&mut scene);
         let kubelet_sees = ["is being deleted", "is not ready", "does not exist"];
         let admission = "too few Dukes monitor";
-        let is_ours = !kubelet_sees.iter().any(|seen| why.ends_with(seen));
+        let is_ours = !kubelet_sees.iter().any(|observed| why.ends_with(observed));
         let is_ours = is_ours && !why.starts_with(admission);
         assert_eq!(is_closed(&scene), is_ours, "{index}: {why}");
     }
@@ -128,14 +132,18 @@ fn nobody_is_evicted_while_pods_that_are_ready_lack_data() {
 fn the_only_copy_is_not_evicted_and_a_volume_is_no_copy() {
     let mut scene = Scene::settled(1, 3);
     assert!(is_closed(&scene));
-    scene.wanted.pods.persists = true;
+    scene.desired.pods.persists = true;
     assert!(!is_closed(&scene));
 }
 
 /// How the pod of an ordinal is taken away.
 fn way(scene: &Scene, ordinal: u16) -> Removal {
-    let now = Situation::of(&scene.wanted, &scene.seen);
-    let pod = scene.seen.data.iter().find(|pod| pod.ordinal == ordinal);
+    let now = GroupView::of(&scene.desired, &scene.observed);
+    let pod = scene
+        .observed
+        .data
+        .iter()
+        .find(|pod| pod.ordinal == ordinal);
     removal(&now, pod.unwrap())
 }
 
@@ -158,7 +166,7 @@ fn the_budget_is_asked_wherever_somebody_who_drains_nodes_could_take_another_pod
 fn the_only_pod_has_the_time_that_its_server_needs_to_save() {
     let alone = |last_save: LastSave, keys: u64| {
         let mut scene = stale(1);
-        scene.wanted.pods.persists = true;
+        scene.desired.pods.persists = true;
         let mut report = master(100);
         (report.last_save, report.keys) = (last_save, keys);
         scene.data(0, report);
@@ -184,7 +192,7 @@ fn the_only_pod_has_the_time_that_its_server_needs_to_save() {
 #[test]
 fn the_only_copy_is_not_evicted_while_a_second_one_is_only_wanted() {
     let mut scene = Scene::settled(1, 3);
-    scene.wanted.data = 2;
+    scene.desired.data = 2;
     assert!(is_closed(&scene));
 }
 
@@ -201,7 +209,7 @@ fn the_only_pod_is_replaced_if_its_data_stays_or_there_is_none() {
     let report = scene.plan().status.waiting_for.join(" ");
     assert!(report.contains("spec.pipeline.replicas to 2"), "{report}");
 
-    scene.wanted.pods.persists = true;
+    scene.desired.pods.persists = true;
     assert_eq!(scene.deleted(), ["pipeline-tea-0"]);
 
     let mut scene = stale(1);
@@ -218,7 +226,7 @@ fn the_only_pod_is_replaced_if_its_data_stays_or_there_is_none() {
 fn the_only_pod_stays_while_its_server_does_not_save_whatever_the_spec_says() {
     for (name, value) in [("save", ""), ("shutdown-on-sigterm", "nosave")] {
         let (mut scene, mut report) = (stale(1), master(100));
-        scene.wanted.pods.persists = true;
+        scene.desired.pods.persists = true;
         report.config.insert(name.to_owned(), value.to_owned());
         scene.data(0, report);
         assert!(refusal(&scene, 0).contains("has not applied the persistence settings"));
@@ -229,8 +237,8 @@ fn the_only_pod_stays_while_its_server_does_not_save_whatever_the_spec_says() {
 #[test]
 fn the_last_one_is_not_replaced_before_the_others_have_been_scaled_away() {
     let mut scene = stale(3);
-    scene.wanted.data = 1;
-    scene.wanted.pods.persists = true;
+    scene.desired.data = 1;
+    scene.desired.pods.persists = true;
     assert_eq!(scene.deleted(), [""; 0]);
 }
 
@@ -302,7 +310,7 @@ fn pods_that_held_data_and_lost_their_processes_are_kept_without_a_master() {
 #[test]
 fn of_pods_that_rest_on_their_volumes_one_shows_first_that_it_can_start() {
     let mut scene = stale(3);
-    scene.wanted.pods.persists = true;
+    scene.desired.pods.persists = true;
     for ordinal in 0..3 {
         scene.crash(ordinal);
         scene.pod(ordinal).facts.claim = Some("data".to_owned());
@@ -419,7 +427,7 @@ fn a_stuck_pod_is_replaced_though_the_master_waits_for_it_to_leave() {
     scene.data(0, follower(2, 100));
     scene.data(2, master(100));
     scene.dukes_know(2, 1, 6);
-    scene.wanted.data = 2;
+    scene.desired.data = 2;
     scene.strand(1);
     assert_eq!(scene.deleted(), ["pipeline-tea-1"]);
 }
@@ -433,14 +441,14 @@ fn pods_that_never_had_the_data_do_not_wait_for_each_other() {
         scene.pod(ordinal).facts.role = None;
     }
     assert_eq!(scene.deleted(), [""; 0], "they had it once");
-    scene.seen.status.data_nodes.truncate(1);
+    scene.observed.status.data_nodes.truncate(1);
     assert_eq!(scene.deleted(), ["pipeline-tea-2"]);
 }
 
 #[test]
 fn a_volume_that_was_deleted_keeps_nothing() {
     let mut scene = stale(1);
-    scene.wanted.pods.persists = true;
+    scene.desired.pods.persists = true;
     let mut claim = ClaimFacts {
         name: "data-pipeline-tea-0".to_owned(),
         uid: "volume".to_owned(),
@@ -450,13 +458,13 @@ fn a_volume_that_was_deleted_keeps_nothing() {
         volume: crate::controller::observe::VolumeFacts::default(),
     };
     scene.pod(0).facts.claim = Some(claim.name.clone());
-    scene.seen.claims.insert(0, claim.clone());
+    scene.observed.claims.insert(0, claim.clone());
     assert_eq!(
         (refusal(&scene, 0).as_str(), is_closed(&scene)),
         ("", false)
     );
     claim.leaving = true;
-    scene.seen.claims.insert(0, claim);
+    scene.observed.claims.insert(0, claim);
     assert!(refusal(&scene, 0).contains("is marked for deletion"));
     assert!(is_closed(&scene));
 }
@@ -473,8 +481,8 @@ fn a_server_that_cannot_read_the_masters_data_is_told_of() {
         };
         scene.data(0, of(master(100), masters));
         scene.data(1, of(syncing(0), own));
-        let now = Situation::of(&scene.wanted, &scene.seen);
-        now.why_unreadable(&scene.seen.data[1]).is_none()
+        let now = GroupView::of(&scene.desired, &scene.observed);
+        now.why_unreadable(&scene.observed.data[1]).is_none()
     };
     assert!(reads((Redis, "8.0.2"), (Redis, "7.0.15")));
     assert!(reads((Redis, "8.0.2"), (Redis, "8.2.1")));

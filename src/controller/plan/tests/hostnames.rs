@@ -22,7 +22,7 @@ use crate::{
             config::hostnames::Hostnames,
             input::{
                 tls::{Offer, Wish},
-                view::Situation,
+                view::GroupView,
             },
         },
     },
@@ -40,7 +40,7 @@ fn add_service(scene: &mut Scene, ordinal: u16, age: i64, kept_for: Option<&str>
     let mut service = json!({
         "metadata": {
             "name": format!("pod-tea-{ordinal}"),
-            "creationTimestamp": (scene.seen.time - SignedDuration::from_secs(age)).to_string(),
+            "creationTimestamp": (scene.observed.time - SignedDuration::from_secs(age)).to_string(),
         },
         "spec": { "selector": { "statefulset.kubernetes.io/pod-name": format!("pipeline-tea-{ordinal}") } },
     });
@@ -48,7 +48,7 @@ fn add_service(scene: &mut Scene, ordinal: u16, age: i64, kept_for: Option<&str>
         service["metadata"]["annotations"] = json!({ (label::KEPT_FOR): uid });
     }
     let object = Object::from(Service::decode_value(&service).unwrap());
-    scene.seen.live.insert(object.id(), object);
+    scene.observed.live.insert(object.id(), object);
 }
 
 fn dukes_have(scene: &mut Scene, value: &str) {
@@ -60,7 +60,7 @@ fn dukes_have(scene: &mut Scene, value: &str) {
 
 /// The spec asks for hostnames, and the Services have this age in seconds.
 fn asking(mut scene: Scene, age: i64) -> Scene {
-    scene.wanted.discovery.hostnames = Some(Request {
+    scene.desired.discovery.hostnames = Some(Request {
         domain: "n.svc".to_owned(),
         has_own_certificate: true,
         has_pod_services: true,
@@ -90,9 +90,9 @@ fn sent(scene: &mut Scene) -> Vec<String> {
 }
 
 fn decide(scene: &mut Scene) -> Hostnames {
-    let now = Situation::of(&scene.wanted, &scene.seen);
+    let now = GroupView::of(&scene.desired, &scene.observed);
     let decided = Hostnames::plan(&now);
-    scene.seen.status.discovery.clone_from(&decided.record);
+    scene.observed.status.discovery.clone_from(&decided.record);
     decided
 }
 
@@ -131,8 +131,8 @@ fn certify(scene: &mut Scene, pods: u16) {
         certificate: authority.issue("tea", &hosts, Timestamp::now()).unwrap(),
         authorities: vec![authority.certificate],
     };
-    let data = scene.seen.data.iter().map(|pod| pod.facts.uid.clone());
-    let dukes = scene.seen.dukes.iter().map(|pod| pod.facts.uid.clone());
+    let data = scene.observed.data.iter().map(|pod| pod.facts.uid.clone());
+    let dukes = scene.observed.dukes.iter().map(|pod| pod.facts.uid.clone());
     let mut wish = Wish {
         offer: Ok(offer),
         warning: None,
@@ -150,13 +150,13 @@ fn certify(scene: &mut Scene, pods: u16) {
     for index in 0..3 {
         scene.report(index).certificate.clone_from(&path);
     }
-    scene.wanted.config.encryption = Some(wish);
+    scene.desired.config.encryption = Some(wish);
 }
 
 #[test]
 fn a_running_group_waits_for_services_dns_caches_and_every_duke() {
     let mut scene = asking(Scene::settled(3, 3), 60);
-    scene.seen.live.retain(|id, _| id.name != "pod-tea-2");
+    scene.observed.live.retain(|id, _| id.name != "pod-tea-2");
     waits_for(&mut scene, "Service/pod-tea-2");
     add_service(&mut scene, 2, 29, None);
     waits_for(&mut scene, "DNS caches");
@@ -205,41 +205,41 @@ fn ips_stay_until_every_pod_has_a_certificate_for_all_names() {
 fn an_added_pod_waits_for_its_name_and_the_others_keep_theirs() {
     let mut scene = announcing();
     certify(&mut scene, 3);
-    scene.wanted.data = 4;
+    scene.desired.data = 4;
     add_service(&mut scene, 3, 0, None);
     assert_eq!(decide(&mut scene).limit(4), 3);
     assert_eq!(sent(&mut scene), [""; 0]);
     certify(&mut scene, 4);
     scene.crash(2);
     assert_eq!(decide(&mut scene).limit(4), 4, "a lost pod is no obstacle");
-    scene.seen.data.push(data_pod(3));
+    scene.observed.data.push(data_pod(3));
     assert!(sent(&mut scene)[0].ends_with("10.0.0.4:6379=pod-tea-3.n.svc"));
 }
 
 #[test]
 fn names_follow_pods_also_with_an_invalid_spec_and_survive_other_trouble() {
     let mut scene = announcing();
-    scene.seen.data.remove(0);
-    scene.seen.live.retain(|id, _| id.name != "pod-tea-1");
+    scene.observed.data.remove(0);
+    scene.observed.live.retain(|id, _| id.name != "pod-tea-1");
     assert_eq!(sent(&mut scene), [""; 0], "the Dukes still name the master");
 
     // A pod has taken the address of the deleted one.
     scene.pod(2).facts.ip = Some([10, 0, 0, 1].into());
-    let request = scene.wanted.discovery.hostnames.take();
+    let request = scene.desired.discovery.hostnames.take();
     let halted = values(&lines(&scene.refuse()));
     assert!(halted[0].contains("10.0.0.1:6379=pod-tea-2.n.svc"));
 
-    scene.wanted.discovery.hostnames = request;
-    scene.seen.status.discovery = None;
+    scene.desired.discovery.hostnames = request;
+    scene.observed.status.discovery = None;
     assert_eq!(sent(&mut scene), [""; 0], "a lost status withdraws nothing");
 }
 
 #[test]
 fn a_withdrawn_name_resolves_until_its_pod_is_replaced() {
     let mut scene = announcing();
-    scene.wanted.discovery.hostnames = None;
+    scene.desired.discovery.hostnames = None;
     assert_eq!(sent(&mut scene), ["none"; 3]);
-    assert_eq!(scene.seen.status.discovery, None);
+    assert_eq!(scene.observed.status.discovery, None);
     let uid = "uid-of-pipeline-tea-1";
     assert_eq!(decide(&mut scene).services[&1].as_deref(), Some(uid));
     add_service(&mut scene, 1, 60, Some(uid));
@@ -257,7 +257,7 @@ fn shards_never_prefer_a_hostname_that_a_server_lacks() {
     assert_eq!(sent(&mut scene), [""; 0]);
     servers_have(&mut scene, HOSTNAME, |it| format!("pod-tea-{it}.n.svc"));
     waits_for(&mut scene, "hostnames of shop-s1");
-    scene.seen.peers.shards[0].announce = Some(Announce::Ip);
+    scene.observed.peers.shards[0].announce = Some(Announce::Ip);
     for ordinal in 0..3 {
         waits_for(&mut scene, &format!("pipeline-tea-{ordinal} to learn"));
         assert_eq!(set(&mut scene), [""; 0]);
@@ -268,17 +268,17 @@ fn shards_never_prefer_a_hostname_that_a_server_lacks() {
     }
     assert_eq!(set(&mut scene), [format!("{ENDPOINT_TYPE} hostname")]);
     servers_have(&mut scene, ENDPOINT_TYPE, |_| "hostname".to_owned());
-    scene.seen.peers.shards[0].announce = Some(Announce::Hostname);
+    scene.observed.peers.shards[0].announce = Some(Announce::Hostname);
 
-    scene.wanted.discovery.hostnames = None;
-    let record = |scene: &Scene| Some(scene.seen.status.discovery.as_ref()?.announce);
+    scene.desired.discovery.hostnames = None;
+    let record = |scene: &Scene| Some(scene.observed.status.discovery.as_ref()?.announce);
     assert_eq!(set(&mut scene), [format!("{ENDPOINT_TYPE} ip")]);
     assert_eq!(record(&scene), Some(Announce::Hostname));
     servers_have(&mut scene, ENDPOINT_TYPE, |_| "ip".to_owned());
     waits_for(&mut scene, "shop-s1 to announce IP");
     assert_eq!(set(&mut scene), [""; 0]);
     assert_eq!(record(&scene), Some(Announce::Ip));
-    scene.seen.peers.shards[0].announce = Some(Announce::Ip);
+    scene.observed.peers.shards[0].announce = Some(Announce::Ip);
     assert_eq!(set(&mut scene), [format!("{HOSTNAME} ")]);
     assert_eq!(record(&scene), None);
 }
@@ -287,12 +287,15 @@ fn shards_never_prefer_a_hostname_that_a_server_lacks() {
 fn an_added_shard_gets_no_pod_before_its_names_if_the_others_announce_theirs() {
     let mut scene = asking(shard::settled(), 0);
     certify(&mut scene, 0);
-    scene.seen.data.clear();
-    scene.seen.live.retain(|id, _| id.name != "pipeline-tea");
+    scene.observed.data.clear();
+    scene
+        .observed
+        .live
+        .retain(|id, _| id.name != "pipeline-tea");
     assert!(!decide(&mut scene).withholds_pods());
-    scene.seen.peers.shards[0].announce = Some(Announce::Hostname);
+    scene.observed.peers.shards[0].announce = Some(Announce::Hostname);
     assert!(decide(&mut scene).withholds_pods());
-    scene.wanted.config.encryption = None;
+    scene.desired.config.encryption = None;
     let decided = decide(&mut scene);
     assert!(!decided.withholds_pods());
     assert_eq!(decided.announced.unwrap().announce, Announce::Hostname);

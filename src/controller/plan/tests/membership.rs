@@ -6,7 +6,7 @@ use super::scene::{Scene, blank, data_pod, duke, duke_pod, follower, member, nod
 use crate::{
     controller::{
         observe::Phase,
-        plan::{input::view::Situation, master::membership::dukes_now},
+        plan::{input::view::GroupView, master::membership::dukes_now},
     },
     redis_client::duke::DukeReport,
 };
@@ -25,9 +25,9 @@ fn a_replaced_duke_takes_the_place_of_the_old_one_in_one_step() {
     // Nothing changes as long as nobody is there who could.
     scene.duke(2).facts.terminating = true;
     assert_eq!(told(&mut scene, "Tell"), [""; 0]);
-    scene.seen.dukes.remove(2);
+    scene.observed.dukes.remove(2);
     assert_eq!(told(&mut scene, "Tell"), [""; 0]);
-    scene.seen.dukes.push(duke_pod(3));
+    scene.observed.dukes.push(duke_pod(3));
     assert_eq!(
         told(&mut scene, "TellRoster"),
         [
@@ -42,8 +42,8 @@ fn a_replaced_duke_takes_the_place_of_the_old_one_in_one_step() {
 #[test]
 fn no_list_is_begun_that_too_few_can_be_told_of() {
     let mut scene = Scene::settled(3, 3);
-    scene.seen.dukes.remove(2);
-    scene.seen.dukes.push(duke_pod(3));
+    scene.observed.dukes.remove(2);
+    scene.observed.dukes.push(duke_pod(3));
     scene.mute_duke(0);
     assert_eq!(told(&mut scene, "TellRoster"), [""; 0]);
 }
@@ -96,7 +96,7 @@ fn a_duke_that_should_long_be_gone_is_still_told_of_data_nodes() {
     scene.duke(0).facts.terminating = true;
     scene.pod(2).facts.ip = Some(node(9).ip());
     assert_eq!(told(&mut scene, "TellNodes"), [""; 0]);
-    let long_ago = scene.seen.time - SignedDuration::from_secs(60);
+    let long_ago = scene.observed.time - SignedDuration::from_secs(60);
     scene.duke(0).facts.gone_by = Some(long_ago);
     assert_eq!(told(&mut scene, "TellNodes").len(), 1);
     "replaced".clone_into(&mut scene.report(0).members[0].id);
@@ -105,7 +105,7 @@ fn a_duke_that_should_long_be_gone_is_still_told_of_data_nodes() {
 
 /// It was deleted long ago, and its kubelet is dead.
 fn linger(scene: &mut Scene, index: u32) {
-    let long_ago = scene.seen.time - SignedDuration::from_secs(60);
+    let long_ago = scene.observed.time - SignedDuration::from_secs(60);
     let facts = &mut scene.duke(index).facts;
     (facts.terminating, facts.gone_by) = (true, Some(long_ago));
 }
@@ -114,11 +114,14 @@ fn linger(scene: &mut Scene, index: u32) {
 fn dukes_that_all_outlive_their_kubelets_stay_until_their_successors_have_learnt() {
     let mut scene = Scene::settled(3, 3);
     (0..3).for_each(|index| linger(&mut scene, index));
-    scene.seen.dukes.extend((3..6).map(duke_pod));
+    scene.observed.dukes.extend((3..6).map(duke_pod));
     let first = "TellRoster 10.0.1.1 1.2: 3 of id0 id1 id2 id3 id4";
     assert_eq!(told(&mut scene, "TellRoster")[0], first);
     (0..5).for_each(|index| hold(&mut scene, index, 2, &[0, 1, 2, 3, 4], true));
-    assert_eq!(dukes_now(&Situation::of(&scene.wanted, &scene.seen)), 3);
+    assert_eq!(
+        dukes_now(&GroupView::of(&scene.desired, &scene.observed)),
+        3
+    );
     for learner in [3, 4] {
         assert_eq!(told(&mut scene, "TellRoster"), [""; 0]);
         let id = scene.report(learner).id.clone();
@@ -139,7 +142,7 @@ fn dukes_that_all_outlive_their_kubelets_stay_until_their_successors_have_learnt
 #[test]
 fn replaced_dukes_that_run_on_have_no_say() {
     let mut scene = Scene::settled(3, 5);
-    scene.wanted.dukes = 3;
+    scene.desired.dukes = 3;
     scene.live(3, "r1", 3);
     (0..5).for_each(|index| hold(&mut scene, index, 2, &[2, 3, 4], true));
     for index in [0, 1] {
@@ -180,8 +183,8 @@ fn hold(scene: &mut Scene, index: u32, number: u64, dukes: &[u32], in_force: boo
 #[test]
 fn a_change_that_reached_only_some_is_finished_before_the_next() {
     let mut scene = Scene::settled(3, 3);
-    scene.wanted.dukes = 5;
-    scene.seen.dukes.extend([duke_pod(3), duke_pod(4)]);
+    scene.desired.dukes = 5;
+    scene.observed.dukes.extend([duke_pod(3), duke_pod(4)]);
     hold(&mut scene, 0, 2, &[0, 1, 2, 3], false);
     let all = ["10.0.1.2", "10.0.1.3", "10.0.1.4"];
     let next = all.map(|duke| format!("TellRoster {duke} 1.2: 3 of id0 id1 id2 id3"));
@@ -200,8 +203,8 @@ fn a_change_that_reached_only_some_is_finished_before_the_next() {
 #[test]
 fn no_more_come_at_a_time_than_can_be_told_of_the_past() {
     let mut scene = Scene::settled(3, 1);
-    scene.wanted.dukes = 3;
-    scene.seen.dukes.extend([duke_pod(1), duke_pod(2)]);
+    scene.desired.dukes = 3;
+    scene.observed.dukes.extend([duke_pod(1), duke_pod(2)]);
     let steps = told(&mut scene, "TellRoster");
     assert_eq!(steps[0], "TellRoster 10.0.1.1 1.2: 2 of id0 id1");
 }
@@ -248,17 +251,26 @@ fn who_missed_two_lists_is_told_the_one_before_first() {
 #[test]
 fn dukes_leave_one_at_a_time() {
     let mut scene = Scene::settled(3, 5);
-    scene.wanted.dukes = 3;
-    assert_eq!(dukes_now(&Situation::of(&scene.wanted, &scene.seen)), 4);
-    scene.seen.dukes.remove(4);
+    scene.desired.dukes = 3;
+    assert_eq!(
+        dukes_now(&GroupView::of(&scene.desired, &scene.observed)),
+        4
+    );
+    scene.observed.dukes.remove(4);
     let steps = told(&mut scene, "TellRoster");
     assert_eq!(steps[0], "TellRoster 10.0.1.1 1.2: 3 of id0 id1 id2 id3");
     hold(&mut scene, 0, 2, &[0, 1, 2, 3], false);
-    assert_eq!(dukes_now(&Situation::of(&scene.wanted, &scene.seen)), 4);
+    assert_eq!(
+        dukes_now(&GroupView::of(&scene.desired, &scene.observed)),
+        4
+    );
     for duke in 0..4 {
         hold(&mut scene, duke, 2, &[0, 1, 2, 3], true);
     }
-    assert_eq!(dukes_now(&Situation::of(&scene.wanted, &scene.seen)), 3);
+    assert_eq!(
+        dukes_now(&GroupView::of(&scene.desired, &scene.observed)),
+        3
+    );
 }
 
 #[test]
@@ -276,12 +288,12 @@ fn two_lists_of_data_nodes_with_one_number_are_replaced_by_the_next() {
 #[test]
 fn a_new_replica_is_of_record_as_soon_as_it_has_an_address() {
     let mut scene = Scene::settled(3, 3);
-    scene.wanted.data = 4;
+    scene.desired.data = 4;
     scene.live(4, "r1", 3);
     let mut new = data_pod(3);
     new.facts.phase = Phase::Pending;
     new.facts.ip = None;
-    scene.seen.data.push(new);
+    scene.observed.data.push(new);
     assert_eq!(told(&mut scene, "TellNodes"), [""; 0]);
     scene.pod(3).facts.phase = Phase::Running;
     scene.pod(3).facts.ip = Some(node(3).ip());
@@ -297,7 +309,7 @@ fn a_leaving_replica_is_forgotten_and_a_leaving_master_is_not() {
         "TellNodes 10.0.1.1 2: 10.0.0.1 10.0.0.2"
     );
     // Its node says nothing, and it runs on.
-    let long_ago = scene.seen.time - SignedDuration::from_secs(60);
+    let long_ago = scene.observed.time - SignedDuration::from_secs(60);
     scene.pod(2).facts.gone_by = Some(long_ago);
     assert_eq!(told(&mut scene, "TellNodes"), [""; 0]);
     let mut scene = Scene::settled(3, 3);
@@ -329,20 +341,26 @@ fn a_duke_of_an_older_generation_is_brought_to_the_present_one() {
 #[test]
 fn dukes_are_not_scaled_in_while_a_silent_one_counts_as_ready() {
     let mut scene = Scene::settled(3, 3);
-    scene.wanted.dukes = 1;
+    scene.desired.dukes = 1;
     scene.mute_duke(2);
     scene.duke(2).facts.ready = true;
-    assert_eq!(dukes_now(&Situation::of(&scene.wanted, &scene.seen)), 3);
+    assert_eq!(
+        dukes_now(&GroupView::of(&scene.desired, &scene.observed)),
+        3
+    );
     scene.duke(2).facts.ready = false;
-    assert_eq!(dukes_now(&Situation::of(&scene.wanted, &scene.seen)), 2);
+    assert_eq!(
+        dukes_now(&GroupView::of(&scene.desired, &scene.observed)),
+        2
+    );
 }
 
 /// Two that remember could not tell two more, and would be no majority of the five.
 #[test]
 fn no_more_dukes_are_listed_while_one_is_silent() {
     let mut scene = Scene::settled(3, 3);
-    scene.wanted.dukes = 5;
-    scene.seen.dukes.extend([duke_pod(3), duke_pod(4)]);
+    scene.desired.dukes = 5;
+    scene.observed.dukes.extend([duke_pod(3), duke_pod(4)]);
     scene.mute_duke(2);
     assert_eq!(told(&mut scene, "TellRoster"), [""; 0]);
 }
@@ -350,10 +368,10 @@ fn no_more_dukes_are_listed_while_one_is_silent() {
 #[test]
 fn dukes_that_no_node_has_room_for_change_neither_the_quorum_nor_a_replacement() {
     let mut scene = Scene::settled(3, 3);
-    (scene.wanted.dukes, scene.wanted.master.quorum) = (5, Some(4));
+    (scene.desired.dukes, scene.desired.master.quorum) = (5, Some(4));
     assert_eq!(told(&mut scene, "TellRoster"), [""; 0]);
-    scene.seen.dukes.remove(2);
-    scene.seen.dukes.push(duke_pod(3));
+    scene.observed.dukes.remove(2);
+    scene.observed.dukes.push(duke_pod(3));
     let steps = told(&mut scene, "TellRoster");
     assert_eq!(steps[0], "TellRoster 10.0.1.1 1.2: 2 of id0 id1 id3");
 }

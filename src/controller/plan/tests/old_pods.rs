@@ -19,20 +19,20 @@ struct Deleted {
 impl Deleted {
     fn new() -> Self {
         let mut scene = Scene::settled(3, 3);
-        let renderer = Traced(scene.seen.live.values().cloned().collect());
-        scene.seen.live.clear();
-        let pods = scene.seen.data.iter();
-        scene.seen.old_pods = pods.map(|it| (it.ordinal, it.facts.clone())).collect();
+        let renderer = Traced(scene.observed.live.values().cloned().collect());
+        scene.observed.live.clear();
+        let pods = scene.observed.data.iter();
+        scene.observed.old_pods = pods.map(|it| (it.ordinal, it.facts.clone())).collect();
         Self { scene, renderer }
     }
 
     fn with_terminating_pod(grace_seconds: i64) -> Self {
         let mut group = Self::new();
-        let gone_by = group.scene.seen.time + SignedDuration::from_secs(grace_seconds);
-        group.scene.seen.data.truncate(1);
+        let gone_by = group.scene.observed.time + SignedDuration::from_secs(grace_seconds);
+        group.scene.observed.data.truncate(1);
         let pod = &mut group.scene.pod(0).facts;
         (pod.terminating, pod.gone_by) = (true, Some(gone_by));
-        group.scene.seen.old_pods = vec![(0, pod.clone())];
+        group.scene.observed.old_pods = vec![(0, pod.clone())];
         group
     }
 
@@ -40,13 +40,13 @@ impl Deleted {
     fn creates_after(&mut self, seconds: u64) -> bool {
         let (scene, time) = (&mut self.scene, Duration::from_secs(seconds));
         scene.wait(time);
-        scene.seen.time += time;
-        scene.memory.objects.note_old_pods(&scene.seen);
+        scene.observed.time += time;
+        scene.state.objects.note_old_pods(&scene.observed);
         let plan = plan(
-            &scene.wanted,
-            &mut scene.seen,
+            &scene.desired,
+            &mut scene.observed,
             &self.renderer,
-            &mut scene.memory,
+            &mut scene.state,
         );
         let actions = plan.steps.iter().map(|step| &step.action);
         let created = actions
@@ -65,8 +65,8 @@ fn the_objects_are_created_when_the_old_pods_are_gone() {
     let mut group = Deleted::with_terminating_pod(30);
     assert!(!group.creates_after(0));
     assert!(!group.creates_after(20));
-    group.scene.seen.data.clear();
-    group.scene.seen.old_pods.clear();
+    group.scene.observed.data.clear();
+    group.scene.observed.old_pods.clear();
     assert!(group.creates_after(0));
 }
 
@@ -90,14 +90,14 @@ fn a_pod_on_a_lost_node_is_not_awaited_for_long() {
 #[test]
 fn orphaned_pods_get_their_stateful_set_even_if_one_is_terminating() {
     let mut group = Deleted::with_terminating_pod(30);
-    group.scene.seen.old_pods.clear();
+    group.scene.observed.old_pods.clear();
     assert!(group.creates_after(0));
 }
 
 #[test]
 fn a_paused_group_does_not_wait() {
     let mut group = Deleted::with_terminating_pod(30);
-    group.scene.wanted.pods.lifecycle.paused = true;
+    group.scene.desired.pods.lifecycle.paused = true;
     assert!(group.creates_after(0));
 }
 
@@ -105,8 +105,8 @@ fn a_paused_group_does_not_wait() {
 fn a_group_with_more_pods_than_its_spec_does_not_wait() {
     for is_reapplied in [false, true] {
         let mut group = Deleted::new();
-        group.scene.wanted.data = 2;
-        group.scene.seen.data.retain(|_| !is_reapplied);
+        group.scene.desired.data = 2;
+        group.scene.observed.data.retain(|_| !is_reapplied);
         assert!(group.creates_after(0));
     }
 }

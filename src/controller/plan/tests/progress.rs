@@ -3,7 +3,7 @@
 use super::scene::Scene;
 use crate::{
     api::{ConditionType, PipelineStatus, Reason, Verdict, condition},
-    controller::memory::{Attempt, Setting},
+    controller::state::{Attempt, Setting},
 };
 
 /// Whichever of the two conditions the status has, as `TYPE REASON: MESSAGE`.
@@ -28,12 +28,12 @@ fn assert_plans(scene: &mut Scene, start: &str) {
 #[test]
 fn an_invalid_spec_stalls_until_it_is_corrected() {
     let mut scene = Scene::settled(3, 3);
-    scene.seen.status = scene.refuse().status;
+    scene.observed.status = scene.refuse().status;
     assert_eq!(
-        progress(&scene.seen.status),
+        progress(&scene.observed.status),
         "Stalled InvalidSpec: spec.pipeline.replicas: 1 at least"
     );
-    assert_eq!(scene.refuse().status, scene.seen.status);
+    assert_eq!(scene.refuse().status, scene.observed.status);
     assert_eq!(progress(&scene.plan().status), "");
 }
 
@@ -55,7 +55,7 @@ fn a_start_an_update_and_a_fault_are_reconciling() {
 #[test]
 fn a_refused_directive_stalls_unless_the_servers_are_being_replaced() {
     let mut scene = Scene::settled(3, 3);
-    scene.wanted.config.live = [("maxmemory".to_owned(), "banana".to_owned())].into();
+    scene.desired.config.live = [("maxmemory".to_owned(), "banana".to_owned())].into();
     let setting = Setting {
         run_id: "run".to_owned(),
         directive: "maxmemory".to_owned(),
@@ -64,7 +64,7 @@ fn a_refused_directive_stalls_unless_the_servers_are_being_replaced() {
         value: "banana".to_owned(),
         refusal: Some("ERR argument must be a memory value".to_owned()),
     };
-    scene.memory.outcomes.attempts.insert(setting, attempt);
+    scene.state.outcomes.attempts.insert(setting, attempt);
     assert_plans(&mut scene, "Stalled DirectiveRefused");
     scene.live(3, "r2", 3);
     assert_plans(&mut scene, "Reconciling");
@@ -73,8 +73,13 @@ fn a_refused_directive_stalls_unless_the_servers_are_being_replaced() {
 #[test]
 fn an_unacknowledged_loss_stalls() {
     let mut scene = Scene::settled(3, 3);
-    let (kind, time) = (ConditionType::DataLost, scene.seen.time);
+    let (kind, time) = (ConditionType::DataLost, scene.observed.time);
     let lost = Verdict::new(kind, true, Reason::SeededWithLess, "5 keys are missing");
-    condition::merge(&mut scene.seen.status.conditions, &[lost], Some(1), time);
+    condition::merge(
+        &mut scene.observed.status.conditions,
+        &[lost],
+        Some(1),
+        time,
+    );
     assert_plans(&mut scene, "Stalled SeededWithLess: 5 keys are missing");
 }

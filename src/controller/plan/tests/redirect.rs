@@ -33,7 +33,7 @@ fn failed_over(evidence: Option<&str>, is_former_up: bool) -> Scene {
         "addressType": "IPv4",
         "endpoints": [{ "addresses": [scene::node(0).ip()] }],
     }));
-    scene.seen.master_slices = vec![Arc::new(slice.unwrap())];
+    scene.observed.master_slices = vec![Arc::new(slice.unwrap())];
     scene
 }
 
@@ -69,6 +69,6 @@ fn the_write_is_conditional_names_the_new_master_and_is_not_repeated() {
     assert_eq!(endpoint.addresses, [scene::node(1).ip().to_string()]);
     assert!(is_provisional(endpoint));
     // If the labels were refused, the controller would restore its endpoint after each write.
-    scene.seen.status = plan.status;
+    scene.observed.status = plan.status;
     assert!(!scene.steps().contains(&REDIRECT.to_owned()));
 }

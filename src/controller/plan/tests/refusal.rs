@@ -50,8 +50,8 @@ fn a_new_duke_is_made_known_under_a_bad_spec_and_a_quorum_of_the_users_stays() {
     }
     let mut new = duke_pod(3);
     new.answer = Answer::Given(newcomer(3));
-    scene.seen.dukes.remove(2);
-    scene.seen.dukes.push(new);
+    scene.observed.dukes.remove(2);
+    scene.observed.dukes.push(new);
     let told = lines(&scene.refuse());
     let members: Vec<&String> = told
         .iter()
@@ -71,7 +71,7 @@ fn a_new_duke_is_made_known_under_a_bad_spec_and_a_quorum_of_the_users_stays() {
 fn orders_are_refused_and_the_group_is_described_while_the_spec_is_bad() {
     let mut scene = Scene::settled(3, 3);
     scene.dukes_forget();
-    scene.seen.order = Some("pipeline-tea-1".to_owned());
+    scene.observed.order = Some("pipeline-tea-1".to_owned());
     let plan = scene.refuse();
     let [answer] = &plan.answers[..] else {
         panic!("{:?}", plan.answers)

@@ -6,23 +6,23 @@ use super::scene::{Scene, Traced, blank, follower, master};
 use crate::{
     api::PipelineStatus,
     controller::{
-        memory::{Memory, ObjectsState},
         observe::Observation,
         plan::{Plan, Render, Settled, input::Requirements, plan_objects, replan, stages},
+        state::{ObjectsState, ReconcileState},
     },
     redis_client::node::{NodeReport, Unwritten},
 };
 
-fn outlined(wanted: &Requirements, seen: &Observation, settled: &Settled) -> Observation {
+fn outlined(desired: &Requirements, observed: &Observation, settled: &Settled) -> Observation {
     Observation {
-        live: settled.outline(wanted, seen),
-        master_slices: Settled::slices(seen),
-        ..seen.clone()
+        live: settled.outline(desired, observed),
+        master_slices: Settled::slices(observed),
+        ..observed.clone()
     }
 }
 
 /// What a memory says about anything but the comparing and writing of objects, which a poll skips.
-fn apart_from_objects(memory: &Memory) -> String {
+fn apart_from_objects(state: &ReconcileState) -> String {
     let ObjectsState {
         verified,
         written,
@@ -35,11 +35,11 @@ fn apart_from_objects(memory: &Memory) -> String {
         written,
         baselines,
         drifts,
-        ..memory.objects.clone()
+        ..state.objects.clone()
     };
-    let rest = Memory {
+    let rest = ReconcileState {
         objects,
-        ..memory.clone()
+        ..state.clone()
     };
     format!("{rest:?}")
 }
@@ -54,29 +54,32 @@ pub(super) fn copy_decisions(from: &PipelineStatus, to: &mut PipelineStatus) {
 ///
 /// Whenever the objects are up to date, it also runs a poll, which must return the same and remember the same.
 pub(super) fn plan(
-    wanted: &Requirements,
-    seen: &mut Observation,
+    desired: &Requirements,
+    observed: &mut Observation,
     renderer: &impl Render,
-    memory: &mut Memory,
+    state: &mut ReconcileState,
 ) -> Plan {
-    let mut polled = memory.clone();
-    let (whole, settled) = plan_objects(wanted, seen, renderer, memory);
+    let mut polled = state.clone();
+    let (whole, settled) = plan_objects(desired, observed, renderer, state);
     if let Some(settled) = settled {
-        let seen = outlined(wanted, seen, &settled);
-        let repeated = stages(wanted, &seen, &mut polled, |now, selection, _, input, _| {
-            settled.writes(now, &input, selection.size).ok_or(())
-        });
+        let observed = outlined(desired, observed, &settled);
+        let repeated = stages(
+            desired,
+            &observed,
+            &mut polled,
+            |now, selection, _, input, _| settled.writes(now, &input, selection.size).ok_or(()),
+        );
         let repeated = repeated.expect("the outline changes what is rendered");
         // Steps are always planned again, from the whole objects.
         if repeated.steps.is_empty() || whole.steps.is_empty() {
             assert_eq!(
                 (&repeated, apart_from_objects(&polled)),
-                (&whole, apart_from_objects(memory)),
+                (&whole, apart_from_objects(state)),
                 "a stage needs more than the outline"
             );
         }
     }
-    copy_decisions(&whole.status, &mut seen.status);
+    copy_decisions(&whole.status, &mut observed.status);
     whole
 }
 
@@ -123,26 +126,26 @@ fn a_poll_is_the_whole_plan_unless_that_changes_something() {
     ];
     for (what, change, is_idle) in changes {
         let mut scene = Scene::settled(3, 3);
-        scene.seen.status = scene.plan().status;
-        let renderer = Traced(scene.seen.live.values().cloned().collect());
+        scene.observed.status = scene.plan().status;
+        let renderer = Traced(scene.observed.live.values().cloned().collect());
         let (_, settled) =
-            super::super::plan(&scene.wanted, &scene.seen, &renderer, &mut scene.memory);
+            super::super::plan(&scene.desired, &scene.observed, &renderer, &mut scene.state);
         let settled = settled.unwrap();
         change(&mut scene);
-        let (seen, mut memory) = (
-            outlined(&scene.wanted, &scene.seen, &settled),
-            scene.memory.clone(),
+        let (observed, mut state) = (
+            outlined(&scene.desired, &scene.observed, &settled),
+            scene.state.clone(),
         );
-        let poll = replan(&scene.wanted, &seen, &settled, &mut memory);
+        let poll = replan(&scene.desired, &observed, &settled, &mut state);
         if !is_idle {
-            assert_eq!(
-                format!("{memory:?}"),
-                format!("{:?}", scene.memory),
-                "{what}"
-            );
+            assert_eq!(format!("{state:?}"), format!("{:?}", scene.state), "{what}");
         }
         let whole = scene.plan();
-        assert_eq!(whole.is_idle(&scene.seen, &scene.memory), is_idle, "{what}");
+        assert_eq!(
+            whole.is_idle(&scene.observed, &scene.state),
+            is_idle,
+            "{what}"
+        );
         assert_eq!(poll, is_idle.then_some(whole), "{what}");
     }
 }
@@ -150,15 +153,16 @@ fn a_poll_is_the_whole_plan_unless_that_changes_something() {
 #[test]
 fn a_poll_notices_a_deadline() {
     let mut scene = Scene::settled(3, 3);
-    scene.seen.status = scene.plan().status;
-    scene.memory.objects.stale_files_since = Some(scene.seen.time);
-    let renderer = Traced(scene.seen.live.values().cloned().collect());
-    let (_, settled) = super::super::plan(&scene.wanted, &scene.seen, &renderer, &mut scene.memory);
+    scene.observed.status = scene.plan().status;
+    scene.state.objects.stale_files_since = Some(scene.observed.time);
+    let renderer = Traced(scene.observed.live.values().cloned().collect());
+    let (_, settled) =
+        super::super::plan(&scene.desired, &scene.observed, &renderer, &mut scene.state);
     let settled = settled.unwrap();
-    assert!(replan(&scene.wanted, &scene.seen, &settled, &mut scene.memory).is_some());
-    scene.seen.time += Duration::from_secs(1);
+    assert!(replan(&scene.desired, &scene.observed, &settled, &mut scene.state).is_some());
+    scene.observed.time += Duration::from_secs(1);
     assert_eq!(
-        replan(&scene.wanted, &scene.seen, &settled, &mut scene.memory),
+        replan(&scene.desired, &scene.observed, &settled, &mut scene.state),
         None
     );
     assert!(

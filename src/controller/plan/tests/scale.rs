@@ -7,7 +7,7 @@ use crate::{
         observe::{ClaimFacts, Hindrance, MainContainer, VolumeFacts},
         plan::{
             config::{config_file, settings::Settings},
-            input::view::Situation,
+            input::view::GroupView,
             pods::scale,
             step::{Action, DukeCommand, SOON},
         },
@@ -17,11 +17,11 @@ use crate::{
 };
 
 fn data_now(scene: &Scene) -> u16 {
-    scale::data_now(&Situation::of(&scene.wanted, &scene.seen))
+    scale::data_now(&GroupView::of(&scene.desired, &scene.observed))
 }
 
 fn files(scene: &Scene) -> Files {
-    let now = Situation::of(&scene.wanted, &scene.seen);
+    let now = GroupView::of(&scene.desired, &scene.observed);
     config_file::decide(&now, &Settings::default(), None)
 }
 
@@ -32,7 +32,7 @@ fn lists(scene: &mut Scene) -> Vec<String> {
 
 /// The Dukes take the lists that the plan tells them.
 fn obey(scene: &mut Scene) {
-    let end = scale::of_record(&Situation::of(&scene.wanted, &scene.seen));
+    let end = scale::of_record(&GroupView::of(&scene.desired, &scene.observed));
     for index in 0..3 {
         let nodes = &mut scene.report(index).nodes;
         nodes.retain(|known| (0..end).any(|ordinal| node(ordinal) == known.address));
@@ -42,7 +42,7 @@ fn obey(scene: &mut Scene) {
 #[test]
 fn whoever_is_to_leave_is_off_the_lists_before_it_leaves() {
     let mut scene = Scene::settled(3, 3);
-    scene.wanted.data = 2;
+    scene.desired.data = 2;
     assert_eq!(
         lists(&mut scene),
         [
@@ -75,7 +75,7 @@ fn the_only_copy_is_not_scaled_away() {
     scene.pod(1).facts.ready = false;
     scene.data(2, master(100));
     scene.dukes_know(2, 1, 6);
-    scene.wanted.data = 2;
+    scene.desired.data = 2;
     assert_eq!(data_now(&scene), 3);
     assert_eq!(lists(&mut scene), [""; 0], "it may still be promoted");
 
@@ -84,7 +84,7 @@ fn the_only_copy_is_not_scaled_away() {
     scene.crash(0);
     scene.data(1, syncing(0));
     scene.pod(1).facts.ready = false;
-    scene.wanted.data = 2;
+    scene.desired.data = 2;
     assert_eq!(data_now(&scene), 3);
     assert_eq!(lists(&mut scene), [""; 0]);
     let report = scene.plan().status.waiting_for.join("; ");
@@ -97,9 +97,9 @@ fn the_only_copy_is_not_scaled_away() {
 #[test]
 fn who_has_left_is_of_record_until_all_who_stay_have_what_it_had() {
     let mut scene = Scene::settled(3, 3);
-    scene.wanted.data = 2;
+    scene.desired.data = 2;
     scene.live(2, "r2", 3);
-    scene.seen.data.remove(2);
+    scene.observed.data.remove(2);
     scene.data(1, orphan(0, 80));
     assert_eq!(scene.plan().status.data_nodes.len(), 3);
     scene.data(1, follower(0, 100));
@@ -109,9 +109,9 @@ fn who_has_left_is_of_record_until_all_who_stay_have_what_it_had() {
 #[test]
 fn who_has_confirmed_writes_is_of_record_until_one_who_stays_and_lags_has_them_too() {
     let mut scene = Scene::settled(3, 3);
-    (scene.wanted.data, scene.wanted.master.durability) = (2, Durability::Acked);
+    (scene.desired.data, scene.desired.master.durability) = (2, Durability::Acked);
     scene.live(2, "r1", 3);
-    scene.seen.data.remove(2);
+    scene.observed.data.remove(2);
     for (written, copied, of_record) in [(100, 80, 3), (150, 99, 3), (200, 100, 2)] {
         scene.data(0, master(written));
         scene.data(1, follower(0, copied));
@@ -126,28 +126,28 @@ fn who_has_confirmed_writes_is_of_record_until_one_who_stays_and_lags_has_them_t
 #[test]
 fn where_writes_are_confirmed_the_lists_keep_as_many_as_the_dukes_need_to_move_the_master() {
     let mut scene = Scene::settled(7, 3);
-    (scene.wanted.data, scene.wanted.master.durability) = (2, Durability::Acked);
+    (scene.desired.data, scene.desired.master.durability) = (2, Durability::Acked);
     for live in (3..=7).rev() {
         obey(&mut scene);
         let witnesses = Durability::Acked.witnesses(usize::from(live));
         assert!(scene.report(0).nodes.len() >= witnesses, "of {live}");
         assert_eq!(data_now(&scene), live - 1);
         scene.live(live - 1, "r1", 3);
-        scene.seen.data.pop();
+        scene.observed.data.pop();
         obey(&mut scene);
         assert_eq!(
             data_now(&scene),
             live - 1,
             "the last one is of record still"
         );
-        scene.seen.status = scene.plan().status;
+        scene.observed.status = scene.plan().status;
     }
 }
 
 #[test]
 fn a_master_is_moved_to_one_that_stays_while_others_that_are_to_leave_are_listed() {
     let mut scene = Scene::settled(5, 3);
-    (scene.wanted.data, scene.wanted.master.durability) = (2, Durability::Acked);
+    (scene.desired.data, scene.desired.master.durability) = (2, Durability::Acked);
     for ordinal in 0..4 {
         scene.data(ordinal, follower(4, 100));
     }
@@ -164,7 +164,7 @@ to,
 #[test]
 fn one_ordinal_leaves_at_a_time() {
     let mut scene = Scene::settled(5, 3);
-    scene.wanted.data = 2;
+    scene.desired.data = 2;
     obey(&mut scene);
     for kept in [4, 3, 2] {
         assert_eq!(data_now(&scene), kept);
@@ -172,7 +172,7 @@ fn one_ordinal_leaves_at_a_time() {
         assert_eq!(data_now(&scene), kept, "the one before is still there");
         scene.pod(kept).facts.terminating = true;
         assert_eq!(data_now(&scene), kept);
-        scene.seen.data.pop();
+        scene.observed.data.pop();
     }
     assert_eq!(data_now(&scene), 2);
 }
@@ -180,7 +180,7 @@ fn one_ordinal_leaves_at_a_time() {
 #[test]
 fn others_that_are_to_leave_need_no_data() {
     let mut scene = Scene::settled(5, 3);
-    scene.wanted.data = 3;
+    scene.desired.data = 3;
     scene.crash(3);
     obey(&mut scene);
     assert_eq!(data_now(&scene), 4);
@@ -193,7 +193,7 @@ fn a_master_to_be_scaled_away_hands_over_to_one_that_stays() {
     scene.data(1, follower(2, 100));
     scene.data(2, master(100));
     scene.dukes_know(2, 1, 6);
-    scene.wanted.data = 1;
+    scene.desired.data = 1;
     assert_eq!(data_now(&scene), 3);
     let steps = scene.steps();
     assert!(steps.contains(&"TellNodes 10.0.1.1 2: 10.0.0.1 10.0.0.3".to_owned()));
@@ -219,32 +219,32 @@ fn nobody_is_scaled_away_while_the_master_is_unknown() {
     for duke in 0..3 {
         scene.mute_duke(duke);
     }
-    scene.wanted.data = 1;
+    scene.desired.data = 1;
     assert_eq!(data_now(&scene), 3);
 }
 
 #[test]
 fn a_pod_that_never_ran_leaves_at_once_unless_its_volume_may_have_data() {
     let mut scene = Scene::settled(2, 3);
-    scene.seen.data.push(data_pod(2));
+    scene.observed.data.push(data_pod(2));
     scene.strand(2);
     scene.live(3, "r1", 3);
     scene.crash(0);
     assert_eq!(data_now(&scene), 2);
     scene.pod(2).facts.claim = Some("data".to_owned());
     assert_eq!(data_now(&scene), 3);
-    scene.seen.data.pop();
+    scene.observed.data.pop();
     assert_eq!(data_now(&scene), 3, "it is not there, and its claim may be");
 }
 
 #[test]
 fn nobody_is_rolled_while_somebody_is_scaled_away() {
     let mut scene = Scene::settled(3, 3);
-    scene.wanted.data = 2;
+    scene.desired.data = 2;
     obey(&mut scene);
     scene.live(2, "r2", 3);
     assert_eq!(scene.deleted(), [""; 0], "pipeline-tea-2 is still there");
-    scene.seen.data.pop();
+    scene.observed.data.pop();
     assert_eq!(scene.deleted(), ["pipeline-tea-1"]);
 }
 
@@ -254,16 +254,16 @@ fn a_stateful_set_that_was_deleted_is_made_anew_for_all_pods_there_are() {
     scene.data(0, syncing(2));
     scene.data(2, master(100));
     scene.dukes_know(2, 1, 6);
-    scene.wanted.data = 1;
+    scene.desired.data = 1;
     assert_eq!(data_now(&scene), 3);
-    scene.seen.live.clear();
+    scene.observed.live.clear();
     assert_eq!(data_now(&scene), 3, "one of them has the only copy");
 }
 
 #[test]
 fn a_group_is_bounded_by_default_until_its_third_pod_has_left() {
     let mut scene = Scene::settled(3, 3);
-    scene.wanted.data = 2;
+    scene.desired.data = 2;
     let option = || "durability".to_owned();
     scene.data(1, syncing(0));
     for index in 0..3 {
@@ -276,7 +276,7 @@ fn a_group_is_bounded_by_default_until_its_third_pod_has_left() {
             .count()
     };
     assert_eq!(told(&mut scene), 3, "who asks for it gets it at once");
-    scene.wanted.master.has_default_durability = true;
+    scene.desired.master.has_default_durability = true;
     assert_eq!(told(&mut scene), 0);
     let kept = files(&scene);
     assert!(kept.is_bounded && kept.pods == 3, "agents know it, too");
@@ -290,7 +290,7 @@ fn down_and_scaled_in() -> Scene {
     let mut scene = Scene::settled(3, 3);
     scene.dukes_know(2, 1, 6);
     scene.live(3, "r2", 3);
-    (scene.wanted.data, scene.wanted.pods.persists) = (2, true);
+    (scene.desired.data, scene.desired.pods.persists) = (2, true);
     for ordinal in 0..3 {
         scene.crash(ordinal);
         scene.pod(ordinal).facts.claim = Some("data".to_owned());
@@ -327,7 +327,7 @@ fn a_pod_that_is_to_leave_is_not_mended_while_there_is_a_master() {
 #[test]
 fn a_pod_that_may_not_leave_yet_finds_its_file_when_it_is_made_anew() {
     let mut scene = down_and_scaled_in();
-    scene.seen.data.pop();
+    scene.observed.data.pop();
     assert_eq!(files(&scene).pods, 3);
     scene.live(2, "r2", 3);
     assert_eq!(files(&scene).pods, 2);
@@ -336,7 +336,7 @@ fn a_pod_that_may_not_leave_yet_finds_its_file_when_it_is_made_anew() {
 #[test]
 fn a_pod_that_is_to_leave_and_does_not_start_keeps_no_other_from_being_mended() {
     let mut scene = Scene::settled(3, 3);
-    scene.wanted.data = 2;
+    scene.desired.data = 2;
     scene.live(3, "r2", 3);
     scene.crash(1);
     scene.crash(2);
@@ -345,9 +345,9 @@ fn a_pod_that_is_to_leave_and_does_not_start_keeps_no_other_from_being_mended() 
 }
 
 /// A group that is scaled back by one pod, after that pod has taken the node of pod 1.
-fn displaced(wanted: u16) -> Scene {
-    let mut scene = Scene::settled(wanted + 1, 3);
-    scene.wanted.data = wanted;
+fn displaced(desired: u16) -> Scene {
+    let mut scene = Scene::settled(desired + 1, 3);
+    scene.desired.data = desired;
     unschedule(&mut scene, 1);
     scene
 }
@@ -362,16 +362,16 @@ fn unschedule(scene: &mut Scene, ordinal: u16) {
 #[test]
 fn a_scale_down_frees_the_node_or_quota_that_a_remaining_pod_waits_for() {
     let mut over_quota = displaced(3);
-    over_quota.seen.data.remove(1);
-    over_quota.seen.warnings = vec!["exceeded quota: pods".to_owned()];
+    over_quota.observed.data.remove(1);
+    over_quota.observed.warnings = vec!["exceeded quota: pods".to_owned()];
     for mut scene in [displaced(2), displaced(3), over_quota] {
         assert_eq!(
             data_now(&scene),
-            scene.wanted.data + 1,
+            scene.desired.data + 1,
             "the Dukes still list it"
         );
         obey(&mut scene);
-        assert_eq!(data_now(&scene), scene.wanted.data);
+        assert_eq!(data_now(&scene), scene.desired.data);
     }
 }
 
@@ -397,9 +397,10 @@ fn freeing_a_node_costs_no_copy_that_the_group_needs() {
         |scene| scene.pod(1).facts.trouble = Some("volume node affinity conflict".to_owned()),
         |scene| scene.pod(1).facts.trouble = Some("node affinity/selector".to_owned()),
         |scene| {
-            scene.wanted.config.live = [("min-replicas-to-write".to_owned(), "2".to_owned())].into()
+            scene.desired.config.live =
+                [("min-replicas-to-write".to_owned(), "2".to_owned())].into();
         },
-        |scene| scene.wanted.master.durability = Durability::Synchronous,
+        |scene| scene.desired.master.durability = Durability::Synchronous,
     ];
     for (index, fault) in faults.into_iter().enumerate() {
         let mut scene = displaced(3);
@@ -416,7 +417,7 @@ fn freeing_a_node_costs_no_copy_that_the_group_needs() {
 #[test]
 fn a_scale_down_that_cannot_free_a_node_names_the_remedy() {
     let mut scene = displaced(3);
-    scene.wanted.master.durability = Durability::Acked;
+    scene.desired.master.durability = Durability::Acked;
     let report = scene.plan().status.waiting_for.join("; ");
     assert!(report.contains("make room for pipeline-tea-1"), "{report}");
 }
@@ -425,16 +426,16 @@ fn a_scale_down_that_cannot_free_a_node_names_the_remedy() {
 fn a_surplus_pod_is_deleted_only_while_the_stateful_set_controller_is_stalled() {
     let changes: [fn(&mut Scene); 4] = [
         |_| {},
-        |scene| scene.seen.data.insert(1, data_pod(1)),
+        |scene| scene.observed.data.insert(1, data_pod(1)),
         |scene| scene.crash(0),
         // The operator has not shrunk this StatefulSet.
-        |scene| scene.wanted.data = 4,
+        |scene| scene.desired.data = 4,
     ];
     for (index, change) in changes.into_iter().enumerate() {
         let mut scene = Scene::settled(4, 3);
-        scene.wanted.data = 3;
+        scene.desired.data = 3;
         scene.live(3, "r1", 3);
-        scene.seen.data.remove(1);
+        scene.observed.data.remove(1);
         change(&mut scene);
         let expected = Vec::from_iter((index == 0).then_some("pipeline-tea-3"));
         assert_eq!(scene.deleted(), expected, "case {index}");
@@ -450,10 +451,10 @@ fn without_dukes_only_a_pod_that_never_had_data_is_scaled_away() {
         (syncing(0), false, 3),
     ] {
         let mut scene = Scene::settled(3, 1);
-        scene.wanted.data = 2;
-        scene.seen.dukes.clear();
+        scene.desired.data = 2;
+        scene.observed.dukes.clear();
         scene
-            .seen
+            .observed
             .status
             .data_nodes
             .truncate(if is_recorded { 3 } else { 2 });
@@ -472,9 +473,9 @@ fn a_surplus_ordinal_that_never_ran_does_not_wait_for_the_remaining_pods() {
         (true, false, false, 3),
     ] {
         let mut scene = Scene::settled(3, 3);
-        scene.wanted.data = 2;
+        scene.desired.data = 2;
         scene
-            .seen
+            .observed
             .status
             .data_nodes
             .truncate(if is_recorded { 3 } else { 2 });
@@ -488,8 +489,8 @@ fn a_surplus_ordinal_that_never_ran_does_not_wait_for_the_remaining_pods() {
         };
         scene.strand(2);
         (scene.pod(2).facts.ip, scene.pod(2).facts.claim) = (None, Some(claim.name.clone()));
-        scene.seen.claims.insert(2, claim);
-        scene.seen.data.truncate(if has_pod { 3 } else { 2 });
+        scene.observed.claims.insert(2, claim);
+        scene.observed.data.truncate(if has_pod { 3 } else { 2 });
         scene.crash(u16::from(has_master));
         assert_eq!(
             data_now(&scene),
@@ -503,7 +504,7 @@ fn a_surplus_ordinal_that_never_ran_does_not_wait_for_the_remaining_pods() {
 fn a_scale_down_frees_a_node_when_only_surplus_pods_have_the_data() {
     for (live, expected) in [(3, 2), (2, 2)] {
         let mut scene = Scene::settled(live, 3);
-        scene.wanted.data = 1;
+        scene.desired.data = 1;
         for ordinal in 1..live {
             scene.data(
                 ordinal,

@@ -17,7 +17,6 @@ use k8s_openapi::api::{
 use crate::{
     api::{self, ConditionType, PipelineStatus, label, names::Names},
     controller::{
-        memory::Memory,
         observe::{Answer, DataPod, DukePod, MainContainer, Observation, Phase, peer::Peers},
         plan::{
             Halt, Kept, Plan, Render, RenderInput, RenderSlices, halt,
@@ -26,6 +25,7 @@ use crate::{
             step::{Action, ApiRequest},
             tests::replan::plan,
         },
+        state::ReconcileState,
     },
     kubernetes::kind::{Kind, Object, ObjectId},
     redis_client::{
@@ -112,9 +112,9 @@ impl RenderSlices for MasterSlice {
 
 /// What is wanted, seen and remembered.
 pub(super) struct Scene {
-    pub(super) wanted: Requirements,
-    pub(super) seen: Observation,
-    pub(super) memory: Memory,
+    pub(super) desired: Requirements,
+    pub(super) observed: Observation,
+    pub(super) state: ReconcileState,
 }
 
 impl Scene {
@@ -132,7 +132,7 @@ impl Scene {
             scene.pod(ordinal).facts.role = Some(role.to_owned());
         }
         scene.dukes_know(0, 1, 5);
-        scene.seen.status = PipelineStatus {
+        scene.observed.status = PipelineStatus {
             seed_generation: Some(1),
             epoch: Some(5),
             master: Some("pipeline-tea-0".to_owned()),
@@ -149,8 +149,8 @@ impl Scene {
 
     /// Pods that have just started; nobody was told anything.
     pub(super) fn fresh(data: u16, dukes: u32) -> Self {
-        let wanted = Requirements::new(Names::new("tea"), data, dukes);
-        let seen = Observation {
+        let desired = Requirements::new(Names::new("tea"), data, dukes);
+        let observed = Observation {
             at: Instant::now(),
             time: Timestamp::from_second(1_000).unwrap(),
             spec_generation: Some(1),
@@ -179,9 +179,9 @@ impl Scene {
             rotation: None,
         };
         let mut scene = Self {
-            wanted,
-            seen,
-            memory: Memory::default(),
+            desired,
+            observed,
+            state: ReconcileState::default(),
         };
         scene.live(data, "r1", dukes);
         scene
@@ -190,7 +190,7 @@ impl Scene {
     /// The live StatefulSet and Deployment.
     pub(super) fn live(&mut self, data: u16, revision: &str, dukes: u32) {
         let mut stateful_set = StatefulSet::default();
-        stateful_set.metadata.name = Some(self.wanted.names.data());
+        stateful_set.metadata.name = Some(self.desired.names.data());
         stateful_set.spec = StatefulSetSpec {
             replicas: Some(data.into()),
             ..StatefulSetSpec::default()
@@ -200,7 +200,7 @@ impl Scene {
             ..StatefulSetStatus::default()
         });
         let mut deployment = Deployment::default();
-        deployment.metadata.name = Some(self.wanted.names.duke());
+        deployment.metadata.name = Some(self.desired.names.duke());
         let count = i32::try_from(dukes).ok();
         deployment.status = Some(DeploymentStatus {
             replicas: count,
@@ -211,7 +211,7 @@ impl Scene {
             Object::StatefulSet(Arc::new(stateful_set)),
             Object::Deployment(Arc::new(deployment)),
         ];
-        self.seen.live = objects
+        self.observed.live = objects
             .into_iter()
             .map(|object| (object.id(), object))
             .collect();
@@ -221,9 +221,9 @@ impl Scene {
     pub(super) fn live_deployment(&mut self, change: impl FnOnce(&mut Deployment)) -> ObjectId {
         let id = ObjectId {
             kind: Kind::Deployment,
-            name: self.wanted.names.duke(),
+            name: self.desired.names.duke(),
         };
-        let Some(Object::Deployment(live)) = self.seen.live.get_mut(&id) else {
+        let Some(Object::Deployment(live)) = self.observed.live.get_mut(&id) else {
             panic!("there is no Deployment");
         };
         change(Arc::make_mut(live));
@@ -232,7 +232,7 @@ impl Scene {
 
     /// The data pod of an ordinal.
     pub(super) fn pod(&mut self, ordinal: u16) -> &mut DataPod {
-        self.seen
+        self.observed
             .data
             .iter_mut()
             .find(|pod| pod.ordinal == ordinal)
@@ -287,7 +287,7 @@ impl Scene {
     /// One Duke.
     pub(super) fn duke(&mut self, index: u32) -> &mut DukePod {
         let name = duke_name(index);
-        self.seen
+        self.observed
             .dukes
             .iter_mut()
             .find(|pod| pod.facts.name == name)
@@ -304,9 +304,9 @@ impl Scene {
 
     /// All Dukes remember the same, and know all Dukes and data nodes there are.
     pub(super) fn dukes_know(&mut self, master: u16, generation: u64, epoch: u64) {
-        let count = u32::try_from(self.seen.dukes.len()).unwrap();
+        let count = u32::try_from(self.observed.dukes.len()).unwrap();
         let nodes: Vec<KnownNode> = self
-            .seen
+            .observed
             .data
             .iter()
             .map(|pod| known(pod, node(master)))
@@ -331,7 +331,7 @@ impl Scene {
 
     /// All Dukes have lost their memory, as new pods do.
     pub(super) fn dukes_forget(&mut self) {
-        let count = u32::try_from(self.seen.dukes.len()).unwrap();
+        let count = u32::try_from(self.observed.dukes.len()).unwrap();
         for index in 0..count {
             self.duke(index).answer = Answer::Given(newcomer(index));
         }
@@ -339,26 +339,31 @@ impl Scene {
 
     /// Lets time pass.
     pub(super) fn wait(&mut self, time: Duration) {
-        self.seen.at += time;
+        self.observed.at += time;
     }
 
     /// Makes the plan.
     pub(super) fn plan(&mut self) -> Plan {
-        let renderer = Traced(self.seen.live.values().cloned().collect());
-        plan(&self.wanted, &mut self.seen, &renderer, &mut self.memory)
+        let renderer = Traced(self.observed.live.values().cloned().collect());
+        plan(
+            &self.desired,
+            &mut self.observed,
+            &renderer,
+            &mut self.state,
+        )
     }
 
     /// Plans once a second for so long; says in which seconds the kubelet of the first data pod was asked to renew its files.
     pub(super) fn renewals_within(&mut self, seconds: u32) -> Vec<u32> {
         let is_asked = |_: &u32| {
-            let time = self.seen.time;
+            let time = self.observed.time;
             let is_asked = self
                 .steps()
                 .contains(&"RenewFiles pipeline-tea-0".to_owned());
             if is_asked {
                 self.pod(0).facts.files_requested = Some(time);
             }
-            self.seen.time += Duration::from_secs(1);
+            self.observed.time += Duration::from_secs(1);
             is_asked
         };
         (0..seconds).filter(is_asked).collect()
@@ -369,16 +374,16 @@ impl Scene {
         let mut secret = Secret::default();
         secret.metadata.name = Some(name);
         let live = Object::Secret(Arc::new(secret.clone()));
-        self.seen.live.insert(live.id(), live);
+        self.observed.live.insert(live.id(), live);
         secret.data = Some([("key".to_owned(), k8s_openapi::ByteString::default())].into());
-        let wanted = Traced(vec![Object::Secret(Arc::new(hash::stamp(secret)))]);
-        plan(&self.wanted, &mut self.seen, &wanted, &mut self.memory)
+        let desired = Traced(vec![Object::Secret(Arc::new(hash::stamp(secret)))]);
+        plan(&self.desired, &mut self.observed, &desired, &mut self.state)
     }
 
     /// The files that the data pods have.
     pub(super) fn files(&self) -> Files {
-        let names = &self.wanted.names;
-        let mut live = self.seen.live.values();
+        let names = &self.desired.names;
+        let mut live = self.observed.live.values();
         live.find_map(|object| Files::read(names, object.downcast()?))
             .unwrap()
     }
@@ -386,7 +391,7 @@ impl Scene {
     /// Gives the data pods files.
     pub(super) fn set_files(&mut self, files: &Files) {
         let object = config_map(files);
-        self.seen.live.insert(object.id(), object);
+        self.observed.live.insert(object.id(), object);
     }
 
     /// Makes the plan, and writes the files as it wants them.
@@ -396,7 +401,9 @@ impl Scene {
             if let Action::Api(ApiRequest::Apply(object)) = &step.action
                 && let Object::ConfigMap(_) = object.as_ref()
             {
-                self.seen.live.insert(object.id(), object.as_ref().clone());
+                self.observed
+                    .live
+                    .insert(object.id(), object.as_ref().clone());
             }
         }
         lines(&plan)
@@ -406,29 +413,34 @@ impl Scene {
     pub(super) fn plan_newer_duke(&mut self) -> Plan {
         let id = ObjectId {
             kind: Kind::Deployment,
-            name: self.wanted.names.duke(),
+            name: self.desired.names.duke(),
         };
-        let Some(Object::Deployment(live)) = self.seen.live.get(&id) else {
+        let Some(Object::Deployment(live)) = self.observed.live.get(&id) else {
             panic!("there is no Deployment");
         };
         let mut newer = live.as_ref().clone();
         let asked = (label::MADE_FOR.to_owned(), "asked".to_owned());
         newer.metadata.annotations = Some([asked].into());
         newer.spec.template.spec.get_or_insert_default().hostname = Some("newer".to_owned());
-        let mut objects = self.seen.live.clone();
+        let mut objects = self.observed.live.clone();
         objects.insert(id, Object::Deployment(Arc::new(newer)));
         let renderer = Traced(objects.into_values().collect());
-        plan(&self.wanted, &mut self.seen, &renderer, &mut self.memory)
+        plan(
+            &self.desired,
+            &mut self.observed,
+            &renderer,
+            &mut self.state,
+        )
     }
 
     /// The steps by which a switch is followed at once, one line each.
     pub(super) fn announce(&mut self) -> Vec<String> {
-        let (wanted, seen) = (&self.wanted, &self.seen);
+        let (desired, observed) = (&self.desired, &self.observed);
         lines(&super::super::announce(
-            wanted,
-            seen,
+            desired,
+            observed,
             &MasterSlice,
-            &mut self.memory,
+            &mut self.state,
         ))
     }
 
@@ -440,11 +452,11 @@ impl Scene {
     /// Makes the plan for a spec that is not followed.
     pub(super) fn halt(&mut self, why: Halt<'_>) -> Plan {
         halt(
-            &self.wanted,
-            &self.seen,
+            &self.desired,
+            &self.observed,
             &MasterSlice,
             why,
-            &mut self.memory,
+            &mut self.state,
         )
     }
 

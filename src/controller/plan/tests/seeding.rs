@@ -11,7 +11,7 @@ use crate::{
         observe::{Answer, MainContainer},
         plan::{
             Plan,
-            input::view::Situation,
+            input::view::GroupView,
             step::{Action, ApiRequest, ServerCommand},
         },
     },
@@ -94,14 +94,14 @@ fn a_fresh_group_is_seeded_with_any_pod_that_answers() {
 fn a_fresh_group_does_not_wait_for_the_last_pod() {
     let mut scene = Scene::fresh(3, 3);
     scene.mute_data(0);
-    scene.seen.dukes.remove(2);
+    scene.observed.dukes.remove(2);
     assert_eq!(outcome(&mut scene), "pipeline-tea-1");
 }
 
 #[test]
 fn nobody_is_chosen_before_a_majority_of_dukes_could_remember_it() {
     let mut scene = Scene::fresh(3, 3);
-    scene.seen.dukes.truncate(1);
+    scene.observed.dukes.truncate(1);
     assert_eq!(scene.steps(), [""; 0]);
     assert_eq!(
         outcome(&mut scene),
@@ -114,7 +114,7 @@ fn nobody_is_chosen_before_a_majority_of_dukes_could_remember_it() {
 #[test]
 fn dukes_that_were_all_lost_are_replaced_at_once() {
     let mut scene = Scene::settled(3, 3);
-    let cannot = |scene: &Scene| Situation::of(&scene.wanted, &scene.seen).cannot_be_seeded();
+    let cannot = |scene: &Scene| GroupView::of(&scene.desired, &scene.observed).cannot_be_seeded();
     scene.dukes_forget();
     assert!(!cannot(&scene), "they can be seeded");
     for index in [1, 2] {
@@ -215,7 +215,7 @@ fn dukes_that_remember_a_vanished_master_are_told_where_it_is_now() {
     assert_eq!(steps[0], "RecordSeed pipeline-tea-0 generation 2 epoch 6");
     assert_eq!(steps[1], "Promote 10.0.0.11");
     // The operator ends before it has told them.
-    scene.seen.status = recorded_seed(&scene.plan()).unwrap().clone();
+    scene.observed.status = recorded_seed(&scene.plan()).unwrap().clone();
     scene.data(0, master(0));
     dukes_refuse(&mut scene, "nobody may become master");
     let steps = scene.steps();
@@ -291,26 +291,31 @@ fn an_interrupted_seeding_goes_on_with_the_same_generation() {
         reason: Reason::Seeding,
         message: String::new(),
     };
-    scene.seen.status.seed_generation = Some(1);
-    scene.seen.status.epoch = Some(1);
-    scene.seen.status.last_master = Some(last_master(0));
-    let now = scene.seen.time;
-    condition::merge(&mut scene.seen.status.conditions, &[verdict], Some(1), now);
+    scene.observed.status.seed_generation = Some(1);
+    scene.observed.status.epoch = Some(1);
+    scene.observed.status.last_master = Some(last_master(0));
+    let now = scene.observed.time;
+    condition::merge(
+        &mut scene.observed.status.conditions,
+        &[verdict],
+        Some(1),
+        now,
+    );
     assert_eq!(scene.steps(), FRESH[1..]);
     scene.data(0, master(0));
     let steps = scene.steps();
     assert_eq!(steps[0], "LabelPod pipeline-tea-0 master");
     assert_eq!(steps[1..], FRESH[2..]);
     // Some may have been seeded with other Dukes by now: two lists of one generation could elect apart.
-    let begun = scene.memory.clone();
-    scene.memory.master.seeding = None;
+    let begun = scene.state.clone();
+    scene.state.master.seeding = None;
     let anew = "RecordSeed pipeline-tea-0 generation 2 epoch 2";
     assert_eq!(scene.steps()[1], anew);
-    scene.memory = begun.clone();
+    scene.state = begun.clone();
     scene.report(2).id = "id7".to_owned();
     assert_eq!(scene.steps()[1], anew);
     // Somebody else has gone further meanwhile: begin anew, above it.
-    scene.memory = begun;
+    scene.state = begun;
     scene.report(2).id = "id2".to_owned();
     scene.report(1).current_epoch = 4;
     assert_eq!(
@@ -353,7 +358,7 @@ fn who_was_chosen_is_of_record_before_it_is_master() {
     assert_eq!(status.data_nodes.len(), 1);
     assert_eq!(status.data_nodes[0].uid, "uid-of-pipeline-tea-0");
     // It fails before anybody else was told: nobody else may be chosen before it is known dead.
-    scene.seen.status = status.clone();
+    scene.observed.status = status.clone();
     scene.mute_data(0);
     assert!(outcome(&mut scene).starts_with("waits: pipeline-tea-0 was the last master"));
 }
@@ -396,8 +401,8 @@ fn nor_is_it_recorded_as_master_by_an_operator_that_missed_the_failover() {
 fn a_status_without_its_generation_is_not_that_of_a_new_group() {
     let mut scene = Scene::settled(3, 3);
     scene.dukes_forget();
-    scene.seen.status.seed_generation = None;
-    assert!(!Situation::of(&scene.wanted, &scene.seen).is_fresh());
+    scene.observed.status.seed_generation = None;
+    assert!(!GroupView::of(&scene.desired, &scene.observed).is_fresh());
     assert_eq!(
         scene.steps()[0],
         "RecordSeed pipeline-tea-0 generation 6 epoch 6"
@@ -407,7 +412,7 @@ fn a_status_without_its_generation_is_not_that_of_a_new_group() {
 #[test]
 fn dukes_that_hold_the_list_of_a_seeding_which_all_have_missed_are_seeded_anew() {
     let mut scene = Scene::settled(3, 3);
-    scene.seen.status.seed_generation = Some(2);
+    scene.observed.status.seed_generation = Some(2);
     for index in 0..3 {
         scene.report(index).version.generation = 2;
     }

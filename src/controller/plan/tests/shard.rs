@@ -14,7 +14,7 @@ use crate::{
             peer::{Peer, PeerServer, Survey},
         },
         plan::{
-            input::view::Situation,
+            input::view::GroupView,
             master::shard::join::survey,
             pods::disruption::may_be_evicted,
             step::{Action, DukeCommand, ServerCommand, Step, Verb},
@@ -81,8 +81,8 @@ fn ask_peers(scene: &mut Scene, survey: Survey, nodes: &[&str]) {
         view: Some(view(&format!("peer{index}"), nodes)),
     };
     let count = if survey == Survey::All { 2 } else { 1 };
-    scene.seen.peers.shards[0].servers = (0..count).map(server).collect();
-    scene.seen.peers.survey = Some(survey);
+    scene.observed.peers.shards[0].servers = (0..count).map(server).collect();
+    scene.observed.peers.survey = Some(survey);
 }
 
 fn dukes_report(scene: &mut Scene, field: &str, value: &str) {
@@ -93,7 +93,7 @@ fn dukes_report(scene: &mut Scene, field: &str, value: &str) {
 }
 
 fn spec(scene: &mut Scene) -> &mut ShardSpec {
-    &mut scene.wanted.shard.as_mut().unwrap().spec
+    &mut scene.desired.shard.as_mut().unwrap().spec
 }
 
 fn as_shard(mut scene: Scene) -> Scene {
@@ -103,13 +103,13 @@ fn as_shard(mut scene: Scene) -> Scene {
         version: 1,
         ..ShardSpec::default()
     };
-    scene.wanted.shard = Some(Shard { spec });
+    scene.desired.shard = Some(Shard { spec });
     let identity = |id: &str| ShardIdentity {
         pod: id.to_owned(),
         id: id.to_owned(),
         address: String::new(),
     };
-    scene.seen.peers.shards = vec![Peer {
+    scene.observed.peers.shards = vec![Peer {
         name: "shop-s1".to_owned(),
         slots: "100-16383".parse().unwrap(),
         master: Some("peer0".to_owned()),
@@ -123,7 +123,7 @@ pub(super) fn settled() -> Scene {
     let mut scene = as_shard(Scene::settled(3, 3));
     serve_all(&mut scene, &CLUSTER);
     dukes_report(&mut scene, "slots-version", "1");
-    scene.seen.status = scene.plan().status;
+    scene.observed.status = scene.plan().status;
     scene
 }
 
@@ -152,16 +152,21 @@ fn open_step(scene: &mut Scene) {
 fn commands(scene: &mut Scene) -> Vec<String> {
     let steps = scene.plan().steps;
     let data = scene
-        .seen
+        .observed
         .data
         .iter()
         .map(|it| (it.address(), &it.facts.name));
     let dukes = scene
-        .seen
+        .observed
         .dukes
         .iter()
         .map(|it| (it.address(), &it.facts.name));
-    let peers = scene.seen.peers.shards.iter().flat_map(|it| &it.servers);
+    let peers = scene
+        .observed
+        .peers
+        .shards
+        .iter()
+        .flat_map(|it| &it.servers);
     let peers = peers.map(|it| (Some(it.address), &it.pod));
     let pods: BTreeMap<_, _> = data.chain(dukes).chain(peers).collect();
     let line = |Step { action, .. }: &Step| {
@@ -188,11 +193,11 @@ fn commands(scene: &mut Scene) -> Vec<String> {
 }
 
 fn next_survey(scene: &Scene) -> Option<Survey> {
-    survey(&scene.wanted, &scene.seen, &scene.memory)
+    survey(&scene.desired, &scene.observed, &scene.state)
 }
 
 fn is_evictable(scene: &Scene) -> bool {
-    may_be_evicted(&Situation::of(&scene.wanted, &scene.seen)).is_ok()
+    may_be_evicted(&GroupView::of(&scene.desired, &scene.observed)).is_ok()
 }
 
 #[test]
@@ -201,7 +206,10 @@ fn a_shard_at_rest_writes_nothing_and_asks_no_other_shard() {
     assert_eq!(next_survey(&scene), Some(Survey::Masters));
     ask_peers(&mut scene, Survey::Masters, &CLUSTER);
     let plan = scene.plan();
-    assert_eq!((plan.steps.len(), &plan.status), (0, &scene.seen.status));
+    assert_eq!(
+        (plan.steps.len(), &plan.status),
+        (0, &scene.observed.status)
+    );
     assert_eq!(plan.status.phase, Some(Phase::Ready));
     let status = plan.status.shard.unwrap();
     assert_eq!((status.joined, status.duke_version), (true, Some(1)));
@@ -246,7 +254,7 @@ fn a_shard_that_lost_all_data_resumes_empty_with_its_slots() {
 fn an_unreachable_shard_delays_a_bootstrap_only_for_a_while() {
     let mut scene = restarted_with(&restarted("lineage", 100, 5));
     ask_peers(&mut scene, Survey::All, &CLUSTER);
-    scene.seen.peers.shards[0].servers[1].view = None;
+    scene.observed.peers.shards[0].servers[1].view = None;
     assert_eq!(commands(&mut scene), [""; 0]);
     scene.wait(Duration::from_secs(13));
     assert_eq!(commands(&mut scene)[1], "Promote pipeline-tea-0 hold");
@@ -345,10 +353,10 @@ fn an_old_server_is_not_bootstrapped() {
 #[test]
 fn a_restore_promotes_a_server_that_still_follows_the_mover() {
     let mut scene = as_shard(Scene::fresh(2, 3));
-    scene.seen.peers.shards.clear();
+    scene.observed.peers.shards.clear();
     let mut report = follower(8, 100);
     report.history.id = "a".repeat(40);
-    scene.seen.status.restore = Some(FollowStatus {
+    scene.observed.status.restore = Some(FollowStatus {
         stage: FollowStage::Promoting,
         position: Some(format!("{}:100", report.history.id)),
         ..FollowStatus::default()
@@ -416,7 +424,7 @@ fn no_server_meets_a_reused_address_or_a_master_with_surplus_slots() {
         &["peer0 master - 50 100-16383"],
     );
     assert_eq!(commands(&mut scene), [""; 0]);
-    scene.seen.peers.shards[0].servers[0].view = None;
+    scene.observed.peers.shards[0].servers[0].view = None;
     assert_eq!(commands(&mut scene), [""; 0]);
 }
 
@@ -462,8 +470,8 @@ fn an_open_step_reaches_the_dukes_at_once_and_keeps_every_pod() {
 fn a_rolling_update_waits_for_its_turn_and_keeps_it_until_the_last_pod_is_back() {
     let mut scene = settled();
     let is_pending = |scene: &mut Scene| {
-        scene.seen.status = scene.plan().status;
-        scene.seen.status.shard.as_ref().unwrap().update_pending
+        scene.observed.status = scene.plan().status;
+        scene.observed.status.shard.as_ref().unwrap().update_pending
     };
     scene.pod(2).facts.revision = "old".to_owned();
     assert!(is_pending(&mut scene) && scene.deleted().is_empty());

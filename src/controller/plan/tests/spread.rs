@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::scene::Scene;
 use crate::{
     api::{ConditionType, condition},
-    controller::plan::{input::view::Situation, status::spread::crowded},
+    controller::plan::{input::view::GroupView, status::spread::crowded},
 };
 
 /// Three data pods and three Dukes on the nodes of these names.
@@ -21,7 +21,7 @@ fn placed(data: [&str; 3], dukes: [&str; 3]) -> Scene {
 }
 
 fn said(scene: &Scene) -> Option<String> {
-    crowded(&Situation::of(&scene.wanted, &scene.seen))
+    crowded(&GroupView::of(&scene.desired, &scene.observed))
 }
 
 #[test]
@@ -53,22 +53,22 @@ fn a_majority_on_one_node_is_told_while_another_is_free() {
 #[test]
 fn a_node_that_a_drain_has_emptied_is_remembered_as_room() {
     let mut scene = placed(["a", "b", "c"], ["a", "b", "c"]);
-    scene.seen.status = scene.plan().status;
+    scene.observed.status = scene.plan().status;
     scene.pod(2).facts.node = Some("b".to_owned());
     scene.duke(2).facts.node = Some("a".to_owned());
-    scene.seen.status = scene.plan().status;
+    scene.observed.status = scene.plan().status;
     let text = said(&scene).unwrap();
     assert!(text.contains("they were spread over more nodes"), "{text}");
     scene.wait(Duration::from_mins(1));
     assert_eq!(scene.deleted(), ["duke-tea-2"]);
-    scene.seen.spec_generation = Some(2);
+    scene.observed.spec_generation = Some(2);
     assert_eq!(said(&scene), None, "they may have been told to stay there");
 }
 
 #[test]
 fn one_of_them_is_made_anew_once_the_group_is_at_rest() {
     let deleted = |scene: &mut Scene, minutes: u64| {
-        scene.seen.at += Duration::from_mins(minutes);
+        scene.observed.at += Duration::from_mins(minutes);
         scene.steps()
     };
     let mut scene = placed(["a", "b", "c"], ["a", "a", "b"]);
@@ -123,16 +123,16 @@ fn the_operator_takes_itself_for_cut_off_when_most_nodes_with_ready_pods_are_sil
     scene.mute_duke(2);
     scene.mute_data(1);
     assert_eq!(
-        scene.seen.is_in_reach(),
+        scene.observed.is_in_reach(),
         Some(true),
         "one node and one server are lost"
     );
     scene.mute_duke(1);
-    assert_eq!(scene.seen.is_in_reach(), Some(false));
+    assert_eq!(scene.observed.is_in_reach(), Some(false));
     scene.pod(1).facts.ready = false;
     scene.duke(1).facts.ready = false;
     assert_eq!(
-        scene.seen.is_in_reach(),
+        scene.observed.is_in_reach(),
         Some(true),
         "Kubernetes misses it, too"
     );
@@ -197,7 +197,7 @@ fn the_advice_for_pods_with_volumes_is_to_replace_those() {
         let mut scene = placed(nodes, ["d", "b", "c"]);
         scene.duke(0).facts.zone = Some("y".to_owned());
         for has_claim in [false, true] {
-            for pod in &mut scene.seen.data {
+            for pod in &mut scene.observed.data {
                 pod.facts.zone = Some("x".to_owned());
                 pod.facts.claim = has_claim.then(|| "data".to_owned());
             }

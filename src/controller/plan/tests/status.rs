@@ -8,12 +8,12 @@ use crate::{
     },
     controller::{
         client_access::Decision,
-        memory::{Attempt, Setting},
         observe::{Answer, Phase as PodPhase},
         plan::{
             status::phase::is_at_rest,
             step::{LATER, SOON},
         },
+        state::{Attempt, Setting},
     },
     redis_client::{
         Error,
@@ -47,7 +47,7 @@ fn nobody_is_named_as_master_while_nobody_is() {
     assert_eq!(shown(&mut scene), None, "a restarted server is no master");
 
     let mut scene = Scene::settled(3, 3);
-    scene.seen.data.remove(0);
+    scene.observed.data.remove(0);
     assert_eq!(shown(&mut scene), None, "a pod that is gone is no master");
 }
 
@@ -63,7 +63,7 @@ fn a_master_that_serves_is_named_while_no_duke_can_be_asked() {
 #[test]
 fn a_master_that_waits_for_replicas_is_said_to_take_no_writes() {
     let mut scene = Scene::settled(3, 3);
-    scene.wanted.config.live = [("min-replicas-to-write".to_owned(), "1".to_owned())].into();
+    scene.desired.config.live = [("min-replicas-to-write".to_owned(), "1".to_owned())].into();
     scene.mute_data(2);
     let (reason, _) = condition(&mut scene, ConditionType::MasterAvailable);
     assert_eq!(reason, "AsWanted", "one follows");
@@ -143,7 +143,7 @@ fn a_pod_whose_volume_is_being_made_is_stuck_only_after_half_a_minute() {
     for (seconds, expected) in [(29, "PodsStarting"), (30, "PodsStuck")] {
         let mut scene = Scene::settled(3, 3);
         scene.mute_data(2);
-        let since = scene.seen.time - jiff::SignedDuration::from_secs(seconds);
+        let since = scene.observed.time - jiff::SignedDuration::from_secs(seconds);
         let facts = &mut scene.pod(2).facts;
         (facts.ready, facts.claim_awaited_since) = (false, Some(since));
         facts.trouble = Some("it cannot be scheduled: unbound claims".to_owned());
@@ -159,7 +159,7 @@ fn a_node_that_is_gone_is_named_with_the_remedy() {
     let mut scene = Scene::settled(3, 3);
     scene.mute_data(2);
     let seconds = jiff::SignedDuration::from_secs;
-    let time = scene.seen.time;
+    let time = scene.observed.time;
     let facts = &mut scene.pod(2).facts;
     (facts.terminating, facts.ready) = (true, false);
     facts.gone_by = Some(time - seconds(30));
@@ -176,10 +176,10 @@ fn a_surplus_duke_that_stops_takes_ready_away_only_once_it_is_overdue() {
         let mut scene = Scene::settled(3, 3);
         let mut surplus = duke_pod(3);
         surplus.answer = Answer::NotAsked;
-        let gone_by = scene.seen.time + jiff::SignedDuration::from_secs(seconds_left);
+        let gone_by = scene.observed.time + jiff::SignedDuration::from_secs(seconds_left);
         let facts = &mut surplus.facts;
         (facts.terminating, facts.ready, facts.gone_by) = (true, false, Some(gone_by));
-        scene.seen.dukes.push(surplus);
+        scene.observed.dukes.push(surplus);
         let (word, reason) = phase(&mut scene);
         assert_eq!(word == Phase::Ready, is_ready, "{reason}");
     }
@@ -200,7 +200,7 @@ fn a_full_disk_is_named_as_long_as_all_else_is_well() {
     assert!(reason.contains("pipeline-tea-2 cannot write"), "{reason}");
     // It takes no snapshots any more.
     scene
-        .wanted
+        .desired
         .config
         .live
         .insert("save".to_owned(), String::new());
@@ -211,15 +211,15 @@ fn a_full_disk_is_named_as_long_as_all_else_is_well() {
 fn a_quota_is_named_while_pods_are_missing() {
     let quota = "StatefulSet/pipeline-tea: FailedCreate: exceeded quota: small";
     let mut scene = Scene::settled(3, 3);
-    scene.seen.data.remove(2);
-    scene.seen.warnings = vec![quota.to_owned()];
+    scene.observed.data.remove(2);
+    scene.observed.warnings = vec![quota.to_owned()];
     let (word, reason) = phase(&mut scene);
     assert_eq!(word, Phase::Degraded);
     assert!(reason.contains(quota), "{reason}");
 
     let mut scene = Scene::fresh(3, 3);
-    scene.seen.data.clear();
-    scene.seen.warnings = vec![quota.to_owned()];
+    scene.observed.data.clear();
+    scene.observed.warnings = vec![quota.to_owned()];
     let (_, reason) = phase(&mut scene);
     assert!(reason.contains(quota), "{reason}");
 }
@@ -234,8 +234,13 @@ fn a_group_that_lost_data_is_not_ready() {
         reason: Reason::NotYet,
         message: "at 10:00 pipeline-tea-1 was seeded with 5 keys less".to_owned(),
     };
-    let time = scene.seen.time;
-    condition::merge(&mut scene.seen.status.conditions, &[lost], Some(1), time);
+    let time = scene.observed.time;
+    condition::merge(
+        &mut scene.observed.status.conditions,
+        &[lost],
+        Some(1),
+        time,
+    );
     let (word, reason) = phase(&mut scene);
     assert_eq!(word, Phase::Degraded);
     assert!(reason.contains("5 keys less"), "{reason}");
@@ -250,7 +255,7 @@ fn a_roll_is_an_update_and_a_refused_directive_is_not() {
     assert_eq!(phase(&mut scene).0, Phase::Updating);
 
     let mut scene = Scene::settled(3, 3);
-    scene.wanted.config.live = [("maxmemory".to_owned(), "banana".to_owned())].into();
+    scene.desired.config.live = [("maxmemory".to_owned(), "banana".to_owned())].into();
     let setting = Setting {
         run_id: "run".to_owned(),
         directive: "maxmemory".to_owned(),
@@ -259,7 +264,7 @@ fn a_roll_is_an_update_and_a_refused_directive_is_not() {
         value: "banana".to_owned(),
         refusal: Some("ERR argument must be a memory value".to_owned()),
     };
-    scene.memory.outcomes.attempts.insert(setting, tried);
+    scene.state.outcomes.attempts.insert(setting, tried);
     let (word, reason) = phase(&mut scene);
     assert_eq!(word, Phase::Degraded);
     assert!(reason.contains("must be a memory value"), "{reason}");
@@ -347,7 +352,7 @@ type Change = fn(&mut Scene);
 #[test]
 fn a_group_is_looked_at_soon_while_anything_may_change_by_itself() {
     let lacks_password: Change = |scene| {
-        scene.wanted.credentials.clients = Some(Decision {
+        scene.desired.credentials.clients = Some(Decision {
             missing: Some((Reason::PasswordUnusable, "Secret/app is missing".to_owned())),
             ..ClientAccess::Open.into()
         });
@@ -405,8 +410,8 @@ fn behind(scene: &mut Scene, bytes: u64) -> Node {
     scene.data(0, master(10 + bytes));
     scene.data(1, follower(0, 10));
     scene.mute_data(2);
-    scene.seen.status = scene.plan().status;
-    let nodes = &scene.seen.status.nodes;
+    scene.observed.status = scene.plan().status;
+    let nodes = &scene.observed.status.nodes;
     assert_eq!(nodes[0].role.as_deref(), Some("master"));
     assert_eq!(nodes[0].lag_bytes, None);
     assert_eq!(nodes[2].role, None, "no cause is reported");
@@ -430,9 +435,9 @@ fn how_far_a_replica_is_behind_is_told_in_steps_and_not_with_every_write() {
 #[test]
 fn offsets_are_told_with_other_news_and_never_alone() {
     let mut scene = Scene::settled(3, 3);
-    scene.seen.status = scene.plan().status;
+    scene.observed.status = scene.plan().status;
     scene.data(0, master(150));
-    assert_eq!(scene.plan().status, scene.seen.status);
+    assert_eq!(scene.plan().status, scene.observed.status);
     scene.mute_data(2);
     let nodes = scene.plan().status.nodes;
     let told: Vec<_> = nodes.iter().map(|it| (it.offset, it.in_sync)).collect();
@@ -445,7 +450,7 @@ fn what_is_still_to_be_done_is_told_with_what_it_waits_for() {
     scene.live(3, "r2", 3);
     scene.pod(2).facts.revision = "r2".to_owned();
     scene.data(2, blank());
-    scene.seen.switchover = Some("pipeline-tea-2 ".to_owned());
+    scene.observed.switchover = Some("pipeline-tea-2 ".to_owned());
     let status = scene.plan().status;
     assert_eq!(status.pending_restart, ["pipeline-tea-0", "pipeline-tea-1"]);
     assert_eq!(status.target_master.as_deref(), Some("pipeline-tea-2"));
@@ -465,7 +470,7 @@ fn a_node_is_blamed_for_a_pod_that_stays_only_if_that_has_not_ended() {
         (PodPhase::Over, "finalizer"),
     ] {
         let mut scene = Scene::settled(3, 3);
-        let long_ago = scene.seen.time - jiff::SignedDuration::from_mins(2);
+        let long_ago = scene.observed.time - jiff::SignedDuration::from_mins(2);
         let facts = &mut scene.pod(2).facts;
         (facts.terminating, facts.gone_by, facts.phase) = (true, Some(long_ago), phase);
         facts.node = Some("a".to_owned());
@@ -477,11 +482,11 @@ fn a_node_is_blamed_for_a_pod_that_stays_only_if_that_has_not_ended() {
 #[test]
 fn a_warning_about_the_spec_raises_one_event_and_keeps_the_group_ready() {
     let mut scene = Scene::settled(3, 3);
-    scene.seen.status = scene.plan().status;
-    scene.wanted.status.warnings = vec!["no password".to_owned()];
+    scene.observed.status = scene.plan().status;
+    scene.desired.status.warnings = vec!["no password".to_owned()];
     for expected in [vec!["SpecWarning"], vec![]] {
         let status = scene.plan().status;
-        let events = crate::controller::report::event::of_change(&scene.seen.status, &status);
+        let events = crate::controller::report::event::of_change(&scene.observed.status, &status);
         assert_eq!(
             events.iter().map(|it| &it.reason).collect::<Vec<_>>(),
             expected
@@ -490,6 +495,6 @@ fn a_warning_about_the_spec_raises_one_event_and_keeps_the_group_ready() {
             (status.phase, status.phase_reason.as_deref()),
             (Some(Phase::Ready), Some("no password"))
         );
-        scene.seen.status = status;
+        scene.observed.status = status;
     }
 }

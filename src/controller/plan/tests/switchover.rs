@@ -13,7 +13,7 @@ use crate::{
 
 fn ordered(pod: &str) -> Scene {
     let mut scene = Scene::settled(3, 3);
-    scene.seen.switchover = Some(pod.to_owned());
+    scene.observed.switchover = Some(pod.to_owned());
     scene
 }
 
@@ -22,7 +22,7 @@ fn answer(scene: &mut Scene) -> Option<(bool, String)> {
     let is_ours = |one: &OrderAnswer| one.annotation == label::SWITCHOVER_TO;
     assert!(answers.iter().all(is_ours), "{answers:?}");
     let answer = answers.into_iter().next()?;
-    assert_eq!(Some(&answer.order), scene.seen.switchover.as_ref());
+    assert_eq!(Some(&answer.order), scene.observed.switchover.as_ref());
     Some((answer.granted, answer.note))
 }
 
@@ -40,7 +40,7 @@ fn the_master_is_moved_to_the_pod_that_was_named() {
     assert_eq!(answer(&mut scene), None);
     assert_eq!(scene.steps(), ["FailOver by 10.0.1.1 to 10.0.0.3"]);
     assert!(scene.plan().requeue < Duration::from_secs(1));
-    scene.memory.outcomes.failover_asked = Some(scene.seen.at);
+    scene.state.outcomes.failover_asked = Some(scene.observed.at);
     assert_eq!(scene.steps(), [""; 0], "it is under way");
     scene.wait(FAILOVER_PAUSE);
     assert_eq!(scene.steps().len(), 1, "it is asked for again");
@@ -49,7 +49,7 @@ fn the_master_is_moved_to_the_pod_that_was_named() {
     let (granted, note) = answer(&mut scene).unwrap();
     assert!(granted && note.contains("is master"), "{note}");
     assert_eq!(scene.steps(), [""; 0]);
-    assert_eq!(scene.memory.master.switchover, None);
+    assert_eq!(scene.state.master.switchover, None);
 }
 
 #[test]
@@ -58,10 +58,10 @@ fn nobody_is_replaced_while_the_master_is_moved() {
     scene.live(3, "r2", 3);
     assert_eq!(scene.steps(), ["FailOver by 10.0.1.1 to 10.0.0.2"]);
     // Nor between two attempts.
-    scene.memory.outcomes.failover_asked = Some(scene.seen.at);
-    scene.memory.master.switchover.as_mut().unwrap().asked = true;
+    scene.state.outcomes.failover_asked = Some(scene.observed.at);
+    scene.state.master.switchover.as_mut().unwrap().asked = true;
     assert_eq!(scene.steps(), [""; 0]);
-    scene.seen.switchover = None;
+    scene.observed.switchover = None;
     assert_eq!(scene.deleted(), ["pipeline-tea-2"]);
 }
 
@@ -71,7 +71,7 @@ fn who_is_deleted_makes_way_to_whoever_is_best() {
     scene.pod(0).facts.terminating = true;
     assert_eq!(scene.steps(), ["FailOver by 10.0.1.1"]);
     // It is master still, but not for long.
-    scene.seen.switchover = Some("pipeline-tea-0".to_owned());
+    scene.observed.switchover = Some("pipeline-tea-0".to_owned());
     assert_eq!(answer(&mut scene), None);
 }
 
@@ -80,8 +80,8 @@ fn what_is_being_followed_is_not_refused() {
     let mut scene = ordered("pipeline-tea-1");
     scene.steps();
     scene.wait(PATIENCE);
-    scene.memory.outcomes.failover_asked = Some(scene.seen.at);
-    scene.memory.master.switchover.as_mut().unwrap().asked = true;
+    scene.state.outcomes.failover_asked = Some(scene.observed.at);
+    scene.state.master.switchover.as_mut().unwrap().asked = true;
     assert_eq!(answer(&mut scene), None);
     scene.wait(FAILOVER_PAUSE);
     let note = refusal(&mut scene);
@@ -124,7 +124,7 @@ fn what_the_dukes_say_against_it_is_told() {
     let mut scene = ordered("pipeline-tea-1");
     scene.steps();
     let said = "NOGOODSLAVE 10.0.0.2:6379 has the priority 0";
-    scene.memory.master.switchover.as_mut().unwrap().refusal = Some(said.to_owned());
+    scene.state.master.switchover.as_mut().unwrap().refusal = Some(said.to_owned());
     scene.wait(PATIENCE);
     let note = refusal(&mut scene);
     assert!(note.ends_with(said), "{note}");
@@ -137,6 +137,6 @@ fn another_order_has_its_own_time() {
     scene.data(2, blank());
     scene.steps();
     scene.wait(PATIENCE);
-    scene.seen.switchover = Some("pipeline-tea-2".to_owned());
+    scene.observed.switchover = Some("pipeline-tea-2".to_owned());
     assert_eq!(answer(&mut scene), None);
 }

@@ -19,7 +19,7 @@ use crate::{
         plan::{
             Settled,
             config::{config_file, synchronous::Synchronous},
-            input::view::Situation,
+            input::view::GroupView,
             pods::disruption::may_lose,
             step::{Action, DukeCommand},
         },
@@ -58,7 +58,7 @@ impl Group {
             is_agent_slow: false,
         };
         group.write_objects();
-        group.scene.wanted.master.durability = Durability::Synchronous;
+        group.scene.desired.master.durability = Durability::Synchronous;
         group
     }
 
@@ -86,7 +86,7 @@ impl Group {
             }),
             ..Service::default()
         };
-        service.metadata.name = Some(self.scene.wanted.names.data());
+        service.metadata.name = Some(self.scene.desired.names.data());
         if self.state.is_routed {
             gate::route(&mut service);
         }
@@ -94,31 +94,34 @@ impl Group {
             port: Some(if self.state.is_routed { 6381 } else { 6379 }),
             ..EndpointPort::default()
         };
-        self.scene.seen.master_slices = vec![Arc::new(EndpointSlice {
+        self.scene.observed.master_slices = vec![Arc::new(EndpointSlice {
             endpoints: Some(vec![Endpoint::default()]),
             ports: Some(vec![port]),
             ..EndpointSlice::default()
         })];
         for object in [Object::ConfigMap(files), service.into()] {
-            self.scene.seen.live.insert(object.id(), object);
+            self.scene.observed.live.insert(object.id(), object);
         }
     }
 
     fn pass(&mut self) {
         let scene = &mut self.scene;
-        let now = Situation::of(&scene.wanted, &scene.seen);
+        let now = GroupView::of(&scene.desired, &scene.observed);
         assert!(config_file::present(&now).is_some());
         // A poll sees only some slices, and must not restart the wait for the proxies.
-        let (mut outlined, mut polled) = (scene.seen.clone(), scene.memory.clone());
-        outlined.master_slices = Settled::slices(&scene.seen);
-        Synchronous::plan(&Situation::of(&scene.wanted, &outlined), &mut polled.config);
-        self.state = Synchronous::plan(&now, &mut scene.memory.config).state;
-        assert_eq!(polled.config.routes_moved, scene.memory.config.routes_moved);
+        let (mut outlined, mut polled) = (scene.observed.clone(), scene.state.clone());
+        outlined.master_slices = Settled::slices(&scene.observed);
+        Synchronous::plan(
+            &GroupView::of(&scene.desired, &outlined),
+            &mut polled.config,
+        );
+        self.state = Synchronous::plan(&now, &mut scene.state.config).state;
+        assert_eq!(polled.config.routes_moved, scene.state.config.routes_moved);
         let plan = scene.plan();
-        scene.seen.status = plan.status;
+        scene.observed.status = plan.status;
         for step in plan.steps {
             let duke = scene
-                .seen
+                .observed
                 .dukes
                 .iter()
                 .position(|it| it.address() == step.action.server());
@@ -146,9 +149,9 @@ impl Group {
                 swept: self.state.file.map(|it| it.mode) == Some(Mode::Exclusive),
                 ..GateReport::default()
             };
-            let pods = self.scene.seen.data.iter();
+            let pods = self.scene.observed.data.iter();
             let gates = pods.map(|pod| (pod.facts.uid.clone(), Answer::Given(report.clone())));
-            self.scene.seen.gates = gates.collect();
+            self.scene.observed.gates = gates.collect();
         }
     }
 
@@ -160,7 +163,7 @@ impl Group {
     fn condition(&self) -> Option<(&str, &str)> {
         let found = self
             .scene
-            .seen
+            .observed
             .status
             .conditions
             .iter()
@@ -187,7 +190,7 @@ impl Group {
     }
 
     fn master_gate(&mut self) -> &mut GateReport {
-        match self.scene.seen.gates.get_mut("uid-of-pipeline-tea-0") {
+        match self.scene.observed.gates.get_mut("uid-of-pipeline-tea-0") {
             Some(Answer::Given(report)) => report,
             other => panic!("{other:?}"),
         }
@@ -206,7 +209,7 @@ fn gates_open_before_clients_move_and_stop_holding_before_they_move_back() {
             "Some(Exclusive) routed=true 6381,6382 InForce",
         ]
     );
-    group.scene.wanted.master.durability = Durability::Bounded;
+    group.scene.desired.master.durability = Durability::Bounded;
     assert_eq!(
         group.stages(),
         [
@@ -234,12 +237,12 @@ fn a_change_that_is_reversed_at_any_stage_ends_where_it_began() {
             ),
         ] {
             let mut group = Group::running(3);
-            group.scene.wanted.master.durability = from;
+            group.scene.desired.master.durability = from;
             group.stages();
-            group.scene.wanted.master.durability = to;
+            group.scene.desired.master.durability = to;
             (0..passes).for_each(|_| group.pass());
-            group.scene.wanted.master.durability = from;
-            group.scene.memory = crate::controller::memory::Memory::default();
+            group.scene.desired.master.durability = from;
+            group.scene.state = crate::controller::state::ReconcileState::default();
             assert_eq!(group.stages().last().unwrap(), end, "after {passes}");
         }
     }
@@ -264,7 +267,7 @@ fn clients_stay_where_they_are_while_a_gate_cannot_open() {
         group.is_agent_slow = true;
         group
             .scene
-            .seen
+            .observed
             .gates
             .insert("uid-of-pipeline-tea-2".to_owned(), answer);
         assert_eq!(group.stages(), ["Some(Holding) routed=false none NotYet"]);
@@ -280,7 +283,7 @@ fn clients_stay_where_they_are_while_a_gate_cannot_open() {
 fn a_deleted_service_or_config_map_comes_back_with_the_gate() {
     for is_service in [true, false] {
         let mut group = Group::synchronous(3);
-        let live = &mut group.scene.seen.live;
+        let live = &mut group.scene.observed.live;
         live.retain(|_, it| {
             !matches!(
                 (it, is_service),
@@ -289,8 +292,8 @@ fn a_deleted_service_or_config_map_comes_back_with_the_gate() {
         });
         let scene = &mut group.scene;
         let state = Synchronous::plan(
-            &Situation::of(&scene.wanted, &scene.seen),
-            &mut scene.memory.config,
+            &GroupView::of(&scene.desired, &scene.observed),
+            &mut scene.state.config,
         )
         .state;
         assert_eq!(state, group.state);
@@ -321,7 +324,7 @@ fn a_master_that_waits_for_replicas_or_was_bypassed_degrades_the_group() {
         let mut group = Group::synchronous(3);
         trouble(group.master_gate());
         group.pass();
-        let status = &group.scene.seen.status;
+        let status = &group.scene.observed.status;
         assert_eq!(group.condition().unwrap().0, reason);
         assert_eq!(status.phase, Some(Phase::Degraded));
         assert!(
@@ -370,10 +373,10 @@ fn each_new_pod_is_listed_after_the_gate_has_its_counts_and_its_predecessor_has_
 
 fn growing() -> Group {
     let mut group = Group::synchronous(3);
-    group.scene.wanted.data = 5;
+    group.scene.desired.data = 5;
     group.scene.live(5, "r1", 3);
     group.write_objects();
-    group.scene.seen.data.extend([data_pod(3), data_pod(4)]);
+    group.scene.observed.data.extend([data_pod(3), data_pod(4)]);
     group
 }
 
@@ -382,7 +385,7 @@ fn a_scale_up_that_is_reverted_lists_no_pod_under_the_lowered_counts() {
     let mut group = growing();
     group.pass();
     assert_eq!(group.setting(CONFIRMATIONS), 2);
-    group.scene.wanted.data = 3;
+    group.scene.desired.data = 3;
     group.pass();
     assert_eq!(group.setting(CONFIRMATIONS), 1);
     assert_eq!(group.scene.report(0).nodes.len(), 3);
@@ -402,7 +405,7 @@ fn no_replica_is_replaced_while_the_gate_needs_all_of_them() {
     let mut group = Group::synchronous(3);
     for (count, may_go) in [(1, true), (2, false)] {
         group.master_gate().confirmations = Some(count);
-        let now = Situation::of(&group.scene.wanted, &group.scene.seen);
-        assert_eq!(may_lose(&now, &now.seen.data[2]).is_ok(), may_go);
+        let now = GroupView::of(&group.scene.desired, &group.scene.observed);
+        assert_eq!(may_lose(&now, &now.observed.data[2]).is_ok(), may_go);
     }
 }

@@ -62,9 +62,9 @@ fn deployment(asked: Option<&str>, template: PodTemplateSpec) -> Object {
 /// A Pipeline whose objects a former operator made from `before`, and what it is to have now.
 fn upgrade(before: Vec<Object>, mut now: Vec<Object>) -> (Vec<Object>, Vec<Kind>) {
     let mut scene = Scene::settled(3, 3);
-    scene.seen.status.observed_generation = scene.seen.spec_generation;
-    scene.seen.live = before.into_iter().map(|one| (one.id(), one)).collect();
-    let behind = keep(false, &mut now, &scene.seen);
+    scene.observed.status.observed_generation = scene.observed.spec_generation;
+    scene.observed.live = before.into_iter().map(|one| (one.id(), one)).collect();
+    let behind = keep(false, &mut now, &scene.observed);
     (now, behind)
 }
 
@@ -136,22 +136,22 @@ fn objects_of_a_version_without_annotations_roll_nobody() {
     assert_eq!(behind, [Kind::StatefulSet, Kind::Deployment]);
     for object in &made {
         let value = object.to_value().unwrap();
-        let wanted = serde_json::to_value(defaulted()).unwrap();
-        assert_eq!(value["spec"]["template"], wanted);
+        let desired = serde_json::to_value(defaulted()).unwrap();
+        assert_eq!(value["spec"]["template"], desired);
     }
     // The same template in other words is not behind, and is not written in other words either.
     let (made, behind) = upgrade(live.clone(), drawn("old"));
     assert_eq!(behind, []);
     let value = made[0].to_value().unwrap();
-    let wanted = serde_json::to_value(defaulted()).unwrap();
-    assert_eq!(value["spec"]["template"], wanted);
+    let desired = serde_json::to_value(defaulted()).unwrap();
+    assert_eq!(value["spec"]["template"], desired);
 
     // A change that the former version has not looked at is not swallowed.
     let mut scene = Scene::settled(3, 3);
-    scene.seen.status.observed_generation = Some(0);
-    scene.seen.live = live.into_iter().map(|one| (one.id(), one)).collect();
+    scene.observed.status.observed_generation = Some(0);
+    scene.observed.live = live.into_iter().map(|one| (one.id(), one)).collect();
     let mut now = drawn("new");
-    assert_eq!(keep(false, &mut now, &scene.seen), []);
+    assert_eq!(keep(false, &mut now, &scene.observed), []);
     assert_eq!(image(&now[0]), "new");
 }
 
@@ -172,7 +172,7 @@ fn a_note_that_cannot_be_read_rolls_nobody() {
 #[test]
 fn the_status_tells_of_a_newer_template_and_stays_ready() {
     let mut scene = Scene::settled(3, 3);
-    scene.seen.status.observed_generation = scene.seen.spec_generation;
+    scene.observed.status.observed_generation = scene.observed.spec_generation;
     let plan = scene.plan_newer_duke();
     let mut conditions = plan.status.conditions.iter();
     let updated = conditions.find(|known| known.type_ == ConditionType::Updated.as_str());

@@ -10,8 +10,8 @@ use crate::{
     },
     controller::{
         client_access::user::UserDecision,
-        memory::{Attempt, Setting},
-        plan::{config::credentials::application, input::view::Situation},
+        plan::{config::credentials::application, input::view::GroupView},
+        state::{Attempt, Setting},
     },
     render::{ApplicationUser, client},
 };
@@ -49,7 +49,7 @@ fn want(
         missing: None,
     };
     scene
-        .wanted
+        .desired
         .credentials
         .users
         .insert(name.to_owned(), decision);
@@ -73,8 +73,8 @@ fn knows(scene: &mut Scene, ordinal: u16, users: &[(&str, &ApplicationUser)]) {
 
 /// The users in the file that servers start with.
 fn in_file(scene: &Scene) -> BTreeMap<String, ApplicationUser> {
-    let now = Situation::of(&scene.wanted, &scene.seen);
-    application::settle(&now, &scene.memory.outcomes).in_file
+    let now = GroupView::of(&scene.desired, &scene.observed);
+    application::settle(&now, &scene.state.outcomes).in_file
 }
 
 fn told(ordinals: &[u16], name: &str) -> Vec<String> {
@@ -138,7 +138,7 @@ fn a_new_user_is_made_and_others_are_left_alone() {
 fn who_is_taken_out_of_the_spec_goes_everywhere_also_from_a_server_that_comes_back() {
     let reader = user("one", "+@read");
     let mut scene = settled(&reader);
-    scene.wanted.credentials.users.clear();
+    scene.desired.credentials.users.clear();
     scene.mute_data(2);
     let gone = |ordinal| format!("DeleteUser {} reader", node(ordinal).ip());
     assert_eq!(scene.steps(), [gone(0), gone(1)]);
@@ -163,7 +163,7 @@ fn refusing(old: &ApplicationUser, new: &ApplicationUser) -> Scene {
         refusal: Some(refusal.to_owned()),
     };
     let setting = Setting::of_user(&run_id, "reader");
-    scene.memory.outcomes.attempts.insert(setting, tried);
+    scene.state.outcomes.attempts.insert(setting, tried);
     scene
 }
 
@@ -213,7 +213,7 @@ fn what_is_wrong_with_a_users_secret_costs_nobody_anything() {
     want(&mut scene, "worker", None, None);
     let missing = (Reason::PasswordUnusable, "Secret/app is missing".to_owned());
     for name in ["reader", "worker"] {
-        let decision = scene.wanted.credentials.users.get_mut(name).unwrap();
+        let decision = scene.desired.credentials.users.get_mut(name).unwrap();
         decision.missing = Some(missing.clone());
     }
     assert_eq!(scene.steps(), [""; 0]);

@@ -11,7 +11,7 @@ use crate::{
         observe::{Answer, ClaimFacts},
         plan::{
             config::sizing::Sizing,
-            input::{backup, sizing::Request, view::Situation},
+            input::{backup, sizing::Request, view::GroupView},
             step::{Action, ServerCommand},
         },
         resolve::{Defaults, resolve},
@@ -35,7 +35,7 @@ fn server(scene: &mut Scene, ordinal: u16) -> &mut NodeReport {
 }
 
 fn request(scene: &mut Scene) -> &mut Request {
-    scene.wanted.config.sizing.get_or_insert_default()
+    scene.desired.config.sizing.get_or_insert_default()
 }
 
 /// A group with a limit of 1 GiB that an earlier release created.
@@ -75,7 +75,7 @@ fn reconcile(scene: &mut Scene) {
     for _ in 0..3 {
         scene.write_files();
         let plan = scene.plan();
-        scene.seen.status = plan.status;
+        scene.observed.status = plan.status;
         for step in plan.steps {
             if let Action::Server(
                 node,
@@ -84,7 +84,7 @@ fn reconcile(scene: &mut Scene) {
                 },
             ) = step.action
             {
-                let ordinal = scene.seen.data_at(node.ip()).unwrap().ordinal;
+                let ordinal = scene.observed.data_at(node.ip()).unwrap().ordinal;
                 let report = server(scene, ordinal);
                 if directive == "maxmemory" {
                     report.usage.max_memory = value.parse().unwrap();
@@ -111,10 +111,10 @@ fn incident(scene: &mut Scene, ordinal: u16, kind: &str) {
     let page = json!({ "incidents": [{ "kind": kind, "ageSeconds": 1, "detail": detail }] });
     let (pod, page) = (scene.pod(ordinal).clone(), serde_json::from_value(page));
     scene
-        .memory
+        .state
         .observations
         .incidents
-        .record(&pod, Some(page.unwrap()), scene.seen.at);
+        .record(&pod, Some(page.unwrap()), scene.observed.at);
 }
 
 /// Makes all pods outdated, as a changed template does.
@@ -126,9 +126,9 @@ fn change_template(scene: &mut Scene) {
 
 fn sizing(scene: &mut Scene) -> Sizing {
     Sizing::of(
-        &Situation::of(&scene.wanted, &scene.seen),
-        &mut scene.memory.config,
-        &scene.memory.observations,
+        &GroupView::of(&scene.desired, &scene.observed),
+        &mut scene.state.config,
+        &scene.state.observations,
     )
 }
 
@@ -136,10 +136,14 @@ fn sizing(scene: &mut Scene) -> Sizing {
 fn a_new_group_starts_with_half_of_its_usable_memory() {
     for (files, expected) in [(0, 512), (256 * MIB, 384), (u64::MAX, 256)] {
         let mut scene = Scene::fresh(3, 3);
-        scene.seen.data.clear();
+        scene.observed.data.clear();
         request(&mut scene).limit = Some(1024 * MIB);
         request(&mut scene).files = files;
-        let text = sizing(&mut scene).applied_to(scene.wanted).config.file.text;
+        let text = sizing(&mut scene)
+            .applied_to(scene.desired)
+            .config
+            .file
+            .text;
         assert!(
             text.ends_with(&format!("maxmemory {}\n", expected * MIB)),
             "{text}"
@@ -159,10 +163,10 @@ fn an_inherited_group_gets_a_warning_until_its_spec_opts_in() {
     assert_eq!(max_memory(&mut scene), 512);
     assert_eq!(scene.said(ConditionType::MemorySafe).0, "NoClientLimit");
     assert_eq!(scene.steps(), [""; 0]);
-    assert_eq!(scene.plan().status, scene.seen.status);
+    assert_eq!(scene.plan().status, scene.observed.status);
 
     // A restore from a backup of the objects has no status.
-    (request(&mut scene).percent, scene.seen.status.memory) = (None, None);
+    (request(&mut scene).percent, scene.observed.status.memory) = (None, None);
     assert!(sizing(&mut scene).derives_max_memory());
 }
 
@@ -182,9 +186,9 @@ fn directives_of_the_spec_take_precedence() {
 fn a_limit_for_another_client_class_leaves_the_replica_buffer_to_the_operator() {
     let mut scene = managed();
     let all = "normal 0 0 0 pubsub 1 1 1 replica 268435456 67108864 60";
-    scene.wanted.config.live.insert(BUFFERS.into(), all.into());
-    let wanted = sizing(&mut scene).applied_to(scene.wanted);
-    assert_eq!(wanted.config.live[BUFFERS], "normal 0 0 0 pubsub 1 1 1");
+    scene.desired.config.live.insert(BUFFERS.into(), all.into());
+    let desired = sizing(&mut scene).applied_to(scene.desired);
+    assert_eq!(desired.config.live[BUFFERS], "normal 0 0 0 pubsub 1 1 1");
 }
 
 #[test]
@@ -197,7 +201,7 @@ fn an_archive_raises_the_backlog_within_the_memory_budget() {
         for ordinal in 0..3 {
             scene.pod(ordinal).facts.memory_limit = Some(limit * MIB);
         }
-        scene.wanted.backup = Some(backup::Request {
+        scene.desired.backup = Some(backup::Request {
             interval_seconds,
             ..backup::Request::default()
         });
@@ -267,7 +271,7 @@ fn a_cache_recreated_over_its_volumes_is_capped_but_evicts_only_after_an_edit() 
         superseded: false,
         volume: crate::controller::observe::VolumeFacts::default(),
     };
-    scene.seen.claims.insert(0, claim);
+    scene.observed.claims.insert(0, claim);
     server(&mut scene, 0).usage.dataset = 700 * MIB;
     server(&mut scene, 0).usage.policy = "allkeys-lru".into();
     assert_eq!(max_memory(&mut scene), 801);
@@ -275,7 +279,7 @@ fn a_cache_recreated_over_its_volumes_is_capped_but_evicts_only_after_an_edit() 
     server(&mut scene, 0).usage.dataset = 780 * MIB;
     assert_eq!(max_memory(&mut scene), 801);
 
-    (request(&mut scene).percent, scene.seen.spec_generation) = (Some(25), Some(2));
+    (request(&mut scene).percent, scene.observed.spec_generation) = (Some(25), Some(2));
     assert_eq!(max_memory(&mut scene), 256);
 }
 
@@ -345,7 +349,7 @@ fn a_blocked_change_stays_blocked_while_no_server_answers() {
     let decided = sizing(&mut scene);
     assert!(decided.blocker.is_some());
     assert_eq!(decided.status().unwrap().max_memory_bytes, Some(512 << 20));
-    scene.seen.spec_generation = Some(2);
+    scene.observed.spec_generation = Some(2);
     assert_eq!(sizing(&mut scene).blocker, None);
 }
 
@@ -405,7 +409,7 @@ fn a_change_from_redis_8_to_valkey_points_to_a_standby_of_the_same_kind() {
         request(&mut scene).image = "valkey/valkey:9.1".into();
         change_template(&mut scene);
         let spec = ShardSpec::default();
-        scene.wanted.shard = is_shard.then_some(Shard { spec });
+        scene.desired.shard = is_shard.then_some(Shard { spec });
         let (_, message, _) = scene.said(ConditionType::Updated);
         assert!(
             message.contains(kind) && message.contains(field),
@@ -449,7 +453,7 @@ fn failing_syncs_back_off_and_name_their_cause_until_one_succeeds() {
         scene.data(2, follower(0, 100));
         scene.wait(Duration::from_secs(10));
         assert_eq!(setting(&mut scene, DELAY), "0");
-        assert_eq!(scene.seen.status.phase, Some(Phase::Ready));
+        assert_eq!(scene.observed.status.phase, Some(Phase::Ready));
     }
 }
 
@@ -460,7 +464,7 @@ fn a_changed_spec_ends_the_back_off() {
     reconcile(&mut scene);
     server(&mut scene, 0).usage.full_syncs = 9;
     assert_eq!(setting(&mut scene, DELAY), "60");
-    scene.seen.spec_generation = Some(2);
+    scene.observed.spec_generation = Some(2);
     assert_eq!(setting(&mut scene, DELAY), "0");
 }
 
@@ -498,7 +502,11 @@ fn a_full_master_is_degraded_until_it_has_room_again() {
         server(&mut scene, 0).usage.counted = used * MIB;
         server(&mut scene, 0).usage.policy = policy.into();
         reconcile(&mut scene);
-        assert_eq!(scene.seen.status.phase, Some(expected), "{used} {policy}");
+        assert_eq!(
+            scene.observed.status.phase,
+            Some(expected),
+            "{used} {policy}"
+        );
     }
     server(&mut scene, 0).usage.connections = 100;
     server(&mut scene, 0).usage.max_connections = 100;
@@ -510,12 +518,12 @@ fn a_full_master_is_degraded_until_it_has_room_again() {
 fn a_memory_kill_is_shown_for_an_hour_under_both_cgroup_versions() {
     let (mut v1, mut v2) = (managed(), managed());
     incident(&mut v1, 1, "OutOfMemory");
-    v2.pod(1).facts.oom_killed_at = Some(v2.seen.time);
+    v2.pod(1).facts.oom_killed_at = Some(v2.observed.time);
     for mut scene in [v1, v2] {
         request(&mut scene).clients_percent = Some(12);
         assert_eq!(scene.said(ConditionType::MemorySafe).0, "OOMKilled");
         scene.wait(Duration::from_hours(1));
-        scene.seen.time += Duration::from_hours(1);
+        scene.observed.time += Duration::from_hours(1);
         assert_eq!(scene.said(ConditionType::MemorySafe).0, "AsWanted");
     }
 }

@@ -23,7 +23,7 @@ async fn an_object_is_restored_once_the_other_writer_stops() {
     // The webhook finds no such field any more, and the back-off has passed.
     api.stamp(STATEFUL_SET, "/none");
     let group = crate::controller::group(&context.groups, &key());
-    for drift in group.memory().objects.drifts.values_mut() {
+    for drift in group.state().objects.drifts.values_mut() {
         drift.repairs = 0;
     }
     api.edit(STATEFUL_SET, |it| it["metadata"]["generation"] = json!(99));

@@ -18,7 +18,7 @@ impl Stage<'_> {
     /// Begins the cut-over once the target's volume has the copy, or if it has no volume.
     pub(super) fn save_copy(&self, plan: &mut Plan) -> Option<Delay> {
         let (target, index) = (self.target?, self.step.target);
-        let saved = self.seen.notes.saved.as_ref();
+        let saved = self.observed.notes.saved.as_ref();
         let requested = saved.filter(|(attempt, _)| attempt == self.step);
         let is_late = target.job.as_ref().is_some_and(|job| job.expires)
             && self.step.attempts > 1
@@ -30,7 +30,7 @@ impl Stage<'_> {
             (Snapshot::Idle | Snapshot::Failed, None) => self.request(Command::Save(index), plan),
             (Snapshot::Saving, _) if !is_late => {}
             (Snapshot::Failed, Some((_, at))) => {
-                if self.seen.now.duration_since(*at).unsigned_abs() >= SAVE_RETRY {
+                if self.observed.now.duration_since(*at).unsigned_abs() >= SAVE_RETRY {
                     self.request(Command::Save(index), plan);
                 }
                 return Some(self.waiting_for_snapshot());
@@ -44,6 +44,6 @@ impl Stage<'_> {
 
     fn request(&self, command: Command, plan: &mut Plan) {
         plan.commands.push(command);
-        plan.notes.saved = Some((self.step.clone(), self.seen.now));
+        plan.notes.saved = Some((self.step.clone(), self.observed.now));
     }
 }

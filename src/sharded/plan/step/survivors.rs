@@ -9,7 +9,7 @@ use crate::{api::Durability, sharded::observation::Server};
 impl Stage<'_> {
     /// `None` if too few replicas have survived, or if they disagree. A restarted server is no member, and is not among them.
     pub(super) fn owner_among_survivors(&self) -> Option<u16> {
-        let [source, target] = self.shards().map(|index| self.seen.servers_of(index));
+        let [source, target] = self.shards().map(|index| self.observed.servers_of(index));
         let is_witness = |it: &Server| !it.is_master && it.owner == Some(self.step.source);
         let has_witnesses = |servers: &[Server]| {
             servers.len() >= self.witnesses() && servers.iter().all(is_witness)
@@ -29,7 +29,7 @@ impl Stage<'_> {
 
     /// How many replicas of a shard have to answer. One of them must have received any confirmed write.
     fn witnesses(&self) -> usize {
-        let template = &self.seen.parent.spec.template;
+        let template = &self.observed.parent.spec.template;
         let pods = usize::try_from(template.pipeline.replicas).unwrap_or_default();
         match template.durability {
             Some(Durability::Acked | Durability::AckedDurable | Durability::Synchronous) => {

@@ -7,7 +7,7 @@ use super::model::World;
 #[test]
 fn a_fenced_cluster_reports_that_it_rejects_writes() {
     let mut world = World::ready(2);
-    world.seen.parent.spec.template.read_only = true;
+    world.observed.parent.spec.template.read_only = true;
     world.reconcile(usize::MAX);
     world.settle();
     let reason = world.plan().status.phase_reason.unwrap();
@@ -18,7 +18,7 @@ fn a_fenced_cluster_reports_that_it_rejects_writes() {
 fn a_bare_auth_in_the_template_is_reported_once() {
     let mut world = World::ready(2);
     world
-        .seen
+        .observed
         .parent
         .metadata
         .annotations
@@ -47,7 +47,7 @@ fn a_bare_auth_in_the_template_is_reported_once() {
 fn a_template_that_cannot_reshard_is_accepted_with_a_warning_at_creation() {
     let mut world =
         World::new(&json!({ "shards": 1, "template": { "pipeline": { "replicas": 2 } } }));
-    world.seen.warnings = vec!["remove io-threads".to_owned()];
+    world.observed.warnings = vec!["remove io-threads".to_owned()];
     world.reconcile(usize::MAX);
     assert_eq!(world.events, ["SpecWarning"]);
     world.settle();
@@ -64,14 +64,14 @@ fn a_shard_that_refuses_all_logins_is_reported_with_the_shared_secret() {
         "type": "SpecAccepted", "status": "True", "reason": "SpecWarning", "lastTransitionTime": "2026-01-01T00:00:00Z",
         "message": "clients are being refused for a missing or wrong password",
     });
-    let shard = world.seen.shards.get_mut(&1).unwrap();
+    let shard = world.observed.shards.get_mut(&1).unwrap();
     let conditions = &mut shard.status.as_mut().unwrap().conditions;
     conditions.push(serde_json::from_value(condition).unwrap());
     let status = world.plan().status;
     assert_eq!(status.phase.as_deref(), Some("Ready"));
     let secret = format!(
         "Secret/pipeline-{}-auth",
-        world.seen.parent.metadata.name.unwrap()
+        world.observed.parent.metadata.name.unwrap()
     );
     let reason = status.phase_reason.unwrap();
     assert!(

@@ -49,7 +49,7 @@ fn the_cut_over_waits_for_a_snapshot_that_succeeds() {
 fn a_repeated_copy_or_a_restarted_operator_saves_again() {
     let faults: [fn(&mut World); 2] = [
         |world| world.kill_master(0),
-        |world| world.seen.notes = Notes::default(),
+        |world| world.observed.notes = Notes::default(),
     ];
     for fault in faults {
         let mut world = saving();
@@ -74,11 +74,11 @@ fn only_a_repeated_copy_that_can_expire_stops_waiting() {
 #[test]
 fn an_aof_is_synced_before_the_cut_over() {
     let mut world = saving();
-    (world.snapshot, world.seen.notes) = (Snapshot::Unneeded, Notes::default());
+    (world.snapshot, world.observed.notes) = (Snapshot::Unneeded, Notes::default());
     let first = world.plan_if(|server| server.has_aof = true);
     assert_eq!(first.commands, [Command::AwaitFsync(0)]);
     assert_eq!(planned_stage(&first), Some(StepStage::Copying));
-    world.seen.notes = first.notes;
+    world.observed.notes = first.notes;
     let second = world.plan_if(|server| server.has_aof = true);
     assert_eq!(planned_stage(&second), Some(StepStage::CuttingOver));
 }

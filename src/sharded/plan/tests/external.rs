@@ -9,7 +9,7 @@ use crate::api::ExternalSpec;
 fn run(world: &mut World, reasons: [&str; 2]) {
     for _ in 0..60 {
         world.tick();
-        for (shard, reason) in world.seen.shards.values_mut().zip(reasons) {
+        for (shard, reason) in world.observed.shards.values_mut().zip(reasons) {
             let condition = json!({
                 "type": "Exposed", "status": if reason == "AsWanted" { "True" } else { "False" },
                 "reason": reason, "message": reason, "lastTransitionTime": "1970-01-01T00:00:00Z",
@@ -29,8 +29,8 @@ fn message<'a>(world: &'a World, kind: &str) -> Option<&'a str> {
 #[test]
 fn a_new_shard_gets_no_slot_before_it_is_exposed() {
     let mut world = World::ready(1);
-    world.seen.parent.spec.template.networking.external = Some(ExternalSpec::default());
-    world.seen.parent.spec.shards = 2;
+    world.observed.parent.spec.template.networking.external = Some(ExternalSpec::default());
+    world.observed.parent.spec.shards = 2;
     run(&mut world, ["NotYet", "AddressPending"]);
     assert!(world.data[&1].is_empty() && world.step().is_none());
     for kind in ["Resharding", "Exposed"] {
@@ -43,7 +43,7 @@ fn a_new_shard_gets_no_slot_before_it_is_exposed() {
     let seed = message(&world, "Exposed").unwrap();
     assert!(seed.starts_with("Service/external-master-shop"), "{seed}");
 
-    world.seen.parent.spec.template.networking.external = None;
+    world.observed.parent.spec.template.networking.external = None;
     world.settle();
     assert_eq!(message(&world, "Exposed"), None);
 }

@@ -22,7 +22,7 @@ fn default_deny() -> Policies {
 /// The shards' values after one reconcile.
 fn isolated(world: &mut World) -> Vec<Option<bool>> {
     world.reconcile(usize::MAX);
-    let shards = world.seen.shards.values();
+    let shards = world.observed.shards.values();
     shards.map(|it| spec(it).isolated).collect()
 }
 
@@ -53,8 +53,8 @@ fn a_shard_is_created_isolated_if_a_policy_selects_its_pods() {
         ),
     ] {
         let mut world = World::new(&json!({ "shards": 2 }));
-        world.seen.pod_labels = [("team".to_owned(), "tea".to_owned())].into();
-        world.seen.policies = policy(&selector, direction);
+        world.observed.pod_labels = [("team".to_owned(), "tea".to_owned())].into();
+        world.observed.policies = policy(&selector, direction);
         assert_eq!(isolated(&mut world), expected.map(Some), "{selector}");
     }
 }
@@ -62,32 +62,32 @@ fn a_shard_is_created_isolated_if_a_policy_selects_its_pods() {
 #[test]
 fn a_running_cluster_follows_the_namespace() {
     let mut world = World::ready(1);
-    world.seen.policies = default_deny();
+    world.observed.policies = default_deny();
     assert_eq!(isolated(&mut world), [Some(true)]);
     assert_eq!(world.events, [""; 0]);
-    world.seen.policies = Err("forbidden".to_owned());
+    world.observed.policies = Err("forbidden".to_owned());
     assert_eq!(isolated(&mut world), [Some(true)]);
     assert_eq!(world.events, ["SpecWarning"]);
-    world.seen.policies = Ok(Vec::new());
+    world.observed.policies = Ok(Vec::new());
     assert_eq!(isolated(&mut world), [Some(false)]);
 }
 
 #[test]
 fn no_shard_is_created_while_the_policies_are_unknown() {
     let mut world = World::new(&json!({ "shards": 1 }));
-    world.seen.policies = Err("forbidden".to_owned());
+    world.observed.policies = Err("forbidden".to_owned());
     assert_eq!((isolated(&mut world), world.phase()), (vec![], "Degraded"));
-    world.seen.policies = default_deny();
+    world.observed.policies = default_deny();
     assert_eq!(isolated(&mut world), [Some(true)]);
 }
 
 #[test]
 fn a_cluster_of_a_released_operator_stays_open_and_gets_a_warning() {
     let mut world = World::ready(1);
-    let shard = world.seen.shards.get_mut(&0).unwrap();
+    let shard = world.observed.shards.get_mut(&0).unwrap();
     shard.spec.shard.as_mut().unwrap().isolated = None;
-    world.seen.policies = default_deny();
-    world.seen.parent.spec.shards = 2;
+    world.observed.policies = default_deny();
+    world.observed.parent.spec.shards = 2;
     world.settle();
     assert_eq!(isolated(&mut world), [None, None]);
     assert!(world.events.contains(&"SpecWarning"));

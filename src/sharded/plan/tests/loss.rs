@@ -7,7 +7,13 @@ use crate::{
 };
 
 fn acknowledge(world: &mut World, index: u16) {
-    let status = world.seen.shards.get_mut(&index).unwrap().status.as_mut();
+    let status = world
+        .observed
+        .shards
+        .get_mut(&index)
+        .unwrap()
+        .status
+        .as_mut();
     status
         .unwrap()
         .conditions
@@ -41,11 +47,11 @@ fn assert_reported(mut world: World, index: u16, words: &str) {
 #[test]
 fn a_deleted_shard_has_lost_its_data_unless_its_volumes_remain() {
     let mut world = World::ready(2);
-    world.seen.shards.remove(&1);
+    world.observed.shards.remove(&1);
     let mut kept = world.clone();
     kept.settle();
     assert!(!kept.events.contains(&"DataLost"));
-    world.seen.claims.remove(&1);
+    world.observed.claims.remove(&1);
     assert_reported(world, 1, "recreated without");
 }
 
@@ -53,16 +59,16 @@ fn a_deleted_shard_has_lost_its_data_unless_its_volumes_remain() {
 fn a_recreated_cluster_reports_the_shard_whose_volumes_are_gone() {
     let mut world = World::ready(2);
     world.recreate();
-    world.seen.claims.remove(&0);
+    world.observed.claims.remove(&0);
     assert_reported(world, 0, "recreated without");
 }
 
 #[test]
 fn a_scale_in_does_not_delete_the_report_with_the_shard() {
     let mut world = World::ready(2);
-    world.seen.shards.remove(&1);
-    world.seen.claims.remove(&1);
-    world.seen.parent.spec.shards = 1;
+    world.observed.shards.remove(&1);
+    world.observed.claims.remove(&1);
+    world.observed.parent.spec.shards = 1;
     world.run_until(|world| world.resharding_reason() == "DataLost");
     assert_reported(world, 1, "recreated without");
 }
@@ -98,7 +104,7 @@ fn a_replica_that_takes_over_the_target_saves_before_the_source() {
     world.snapshot = Snapshot::Idle;
     world.run_until(is_at(StepStage::Saving));
     let resharding = world
-        .seen
+        .observed
         .parent
         .status
         .as_mut()

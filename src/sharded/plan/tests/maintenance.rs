@@ -19,11 +19,11 @@ fn shards_get_patch_releases_unless_the_template_pins_the_image() {
         (automatic.clone(), Some(image::SHARDED), None),
         (automatic, Some("valkey:9.1"), Some("valkey:9.1")),
     ] {
-        let edited = World::new(&json!({ "template": template })).seen.parent;
-        world.seen.parent.spec.template = edited.spec.template;
-        world.seen.parent.spec.template.pipeline.image = named.map(str::to_owned);
+        let edited = World::new(&json!({ "template": template })).observed.parent;
+        world.observed.parent.spec.template = edited.spec.template;
+        world.observed.parent.spec.template.pipeline.image = named.map(str::to_owned);
         world.reconcile(usize::MAX);
-        let shard = &world.seen.shards[&1];
+        let shard = &world.observed.shards[&1];
         let resolved = resolve(shard, &Defaults::default()).unwrap();
         assert_eq!(patchable_image(shard, &resolved), expected, "{template}");
     }
@@ -41,7 +41,7 @@ fn the_parent_reports_the_most_urgent_shard() {
         ("False", "UpdateFailed"),
         ("True", "UpdateCompleted"),
     ];
-    for (shard, (truth, reason)) in world.seen.shards.values_mut().zip(verdicts) {
+    for (shard, (truth, reason)) in world.observed.shards.values_mut().zip(verdicts) {
         let condition = json!({
             "type": "Maintained", "status": truth, "reason": reason, "message": "why", "lastTransitionTime": "2027-01-01T00:00:00Z",
         });
@@ -54,7 +54,7 @@ fn the_parent_reports_the_most_urgent_shard() {
     let found = [&found.status, &found.reason, &found.message];
     assert_eq!(found, ["False", "UpdateFailed", "shop-s1: why"]);
     assert_eq!(world.phase(), "Ready");
-    world.seen.now += jiff::SignedDuration::from_mins(1);
+    world.observed.now += jiff::SignedDuration::from_mins(1);
     assert_eq!(world.plan().status, status);
 }
 
@@ -62,24 +62,27 @@ fn the_parent_reports_the_most_urgent_shard() {
 fn no_shard_gets_its_turn_during_an_undo() {
     for undo_pod in [Some("undo-shop-s1-x"), None] {
         let mut world = World::ready(2);
-        world.seen.undo_pod = undo_pod.map(str::to_owned);
-        let status = world.seen.shards.get_mut(&0).unwrap().status.as_mut();
+        world.observed.undo_pod = undo_pod.map(str::to_owned);
+        let status = world.observed.shards.get_mut(&0).unwrap().status.as_mut();
         status.unwrap().shard.as_mut().unwrap().update_pending = true;
         world.reconcile(usize::MAX);
-        assert_eq!(spec(&world.seen.shards[&0]).may_update, undo_pod.is_none());
+        assert_eq!(
+            spec(&world.observed.shards[&0]).may_update,
+            undo_pod.is_none()
+        );
     }
 }
 
 #[test]
 fn a_new_shard_starts_with_the_largest_grown_memory_limit() {
     let mut world = World::ready(2);
-    for (shard, limit) in world.seen.shards.values_mut().zip(["2Gi", "288Mi"]) {
+    for (shard, limit) in world.observed.shards.values_mut().zip(["2Gi", "288Mi"]) {
         let status = json!({ "memory": limit });
         shard.status.as_mut().unwrap().maintenance = serde_json::from_value(status).unwrap();
     }
-    world.seen.parent.spec.shards = 3;
+    world.observed.parent.spec.shards = 3;
     world.reconcile(usize::MAX);
-    let limits = world.seen.shards.values().map(|shard| {
+    let limits = world.observed.shards.values().map(|shard| {
         let annotations = shard.metadata.annotations.as_ref()?;
         annotations.get(label::GROWN_MEMORY).map(String::as_str)
     });

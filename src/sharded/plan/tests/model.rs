@@ -37,7 +37,7 @@ struct Migration {
 
 #[derive(Clone, Debug)]
 pub(super) struct World {
-    pub(super) seen: Observation,
+    pub(super) observed: Observation,
     /// The slots whose keys each shard has.
     pub(super) data: BTreeMap<u16, Slots>,
     /// The version of the function library on each master.
@@ -77,7 +77,7 @@ impl World {
             "apiVersion": "kubernetes.lol/v1", "kind": "ShardedPipeline", "spec": spec,
             "metadata": { "name": "shop", "namespace": "tea", "uid": "1", "generation": 1 },
         });
-        let seen = Observation {
+        let observed = Observation {
             now: Timestamp::UNIX_EPOCH,
             parent: ShardedPipeline::decode_value(&parent).unwrap(),
             defaults: None,
@@ -97,7 +97,7 @@ impl World {
             notes: Notes::default(),
         };
         Self {
-            seen,
+            observed,
             data: BTreeMap::new(),
             library: BTreeMap::new(),
             down: BTreeSet::new(),
@@ -125,7 +125,7 @@ impl World {
     }
 
     pub(super) fn status(&self) -> &ShardedPipelineStatus {
-        self.seen.parent.status.as_ref().unwrap()
+        self.observed.parent.status.as_ref().unwrap()
     }
 
     pub(super) fn phase(&self) -> &str {
@@ -158,9 +158,9 @@ impl World {
 
     /// Deletes the object and creates it again. Only the PVCs remain.
     pub(super) fn recreate(&mut self) {
-        self.seen.parent.status = None;
-        self.seen.parent.metadata.uid = Some("2".to_owned());
-        self.seen.shards.clear();
+        self.observed.parent.status = None;
+        self.observed.parent.metadata.uid = Some("2".to_owned());
+        self.observed.shards.clear();
         self.migration = None;
     }
 
@@ -193,7 +193,9 @@ impl World {
     fn answer(&self, question: &Question) -> (u16, Vec<Server>) {
         let (Question::Migration(index, _) | Question::Load(index, _)) = question;
         let servers = match question {
-            _ if self.down.contains(index) || !self.seen.shards.contains_key(index) => Vec::new(),
+            _ if self.down.contains(index) || !self.observed.shards.contains_key(index) => {
+                Vec::new()
+            }
             _ if self.silent.contains(index) => Vec::new(),
             Question::Migration(_, step) => [true, false]
                 .map(|it| self.server(*index, it, Some(step)))
@@ -213,27 +215,31 @@ impl World {
     }
 
     pub(super) fn plan(&mut self) -> Plan {
-        let questions = plan::questions(&self.seen);
-        self.seen.servers = questions.iter().map(|it| self.answer(it)).collect();
-        plan::plan(&self.seen)
+        let questions = plan::questions(&self.observed);
+        self.observed.servers = questions.iter().map(|it| self.answer(it)).collect();
+        plan::plan(&self.observed)
     }
 
     /// The plan if the servers answered as `change` has them.
     pub(super) fn plan_if(&mut self, change: impl Fn(&mut Server)) -> Plan {
         self.plan();
-        self.seen.servers.values_mut().flatten().for_each(change);
-        plan::plan(&self.seen)
+        self.observed
+            .servers
+            .values_mut()
+            .flatten()
+            .for_each(change);
+        plan::plan(&self.observed)
     }
 
     /// One reconcile, in which the operator stops after the status and `requests` further requests.
     pub(super) fn reconcile(&mut self, requests: usize) {
         let plan = self.plan();
-        self.seen.parent.status = Some(plan.status);
+        self.observed.parent.status = Some(plan.status);
         self.events
             .extend(plan.notices.iter().map(|it| it.reason.as_str()));
         let commands = requests.saturating_sub(plan.writes.len());
         if commands >= plan.commands.len() {
-            self.seen.notes = plan.notes;
+            self.observed.notes = plan.notes;
         }
         for write in plan.writes.into_iter().take(requests) {
             self.write(write);
@@ -245,7 +251,7 @@ impl World {
     }
 
     fn write(&mut self, write: Write) {
-        let claims = self.seen.claims.values_mut();
+        let claims = self.observed.claims.values_mut();
         match write {
             Write::Create(mut shard) => {
                 let index = spec(&shard).index;
@@ -253,7 +259,7 @@ impl World {
                 shard.metadata.generation = Some(1);
                 shard.metadata.uid = Some(format!("pipeline-{}", self.objects));
                 let uid = format!("claim-{}", self.objects);
-                self.seen.claims.entry(index).or_insert_with(|| {
+                self.observed.claims.entry(index).or_insert_with(|| {
                     let name = format!("data-pipeline-{}-0", shard.name_any());
                     vec![Claim {
                         name,
@@ -264,11 +270,11 @@ impl World {
                 self.data
                     .entry(index)
                     .or_insert_with(|| spec(&shard).slots.clone());
-                self.seen.shards.insert(index, *shard);
+                self.observed.shards.insert(index, *shard);
                 self.down.insert(index);
             }
             Write::Update(shard) => {
-                let live = self.seen.shards.get_mut(&spec(&shard).index).unwrap();
+                let live = self.observed.shards.get_mut(&spec(&shard).index).unwrap();
                 let (old, new) = (spec(live), spec(&shard));
                 let is_same = (&old.slots, &old.step) == (&new.slots, &new.step);
                 assert!(
@@ -281,7 +287,7 @@ impl World {
                 live.metadata.generation = generation;
             }
             Write::ReportLoss(shard) => {
-                let live = self.seen.shards.get_mut(&spec(&shard).index).unwrap();
+                let live = self.observed.shards.get_mut(&spec(&shard).index).unwrap();
                 live.status = shard.status;
             }
             Write::Delete { shard, .. } => {
@@ -290,26 +296,28 @@ impl World {
                     self.data[&index].is_empty(),
                     "{shard} was deleted with keys"
                 );
-                self.seen.shards.remove(&index);
+                self.observed.shards.remove(&index);
             }
             Write::MarkClaim { claim, record } => {
                 let mut claims = claims.flatten();
                 claims.find(|it| it.name == claim).unwrap().record = Some(record);
             }
             Write::DeleteClaim { claim, .. } => {
-                let mut claims = self.seen.claims.iter();
+                let mut claims = self.observed.claims.iter();
                 let index = *claims.find(|(_, it)| it[0].name == claim).unwrap().0;
                 assert!(self.data.remove(&index).unwrap().is_empty());
-                self.seen.claims.remove(&index);
+                self.observed.claims.remove(&index);
             }
             Write::Switchover { shard, pod } => {
-                let mut shards = self.seen.shards.values_mut();
+                let mut shards = self.observed.shards.values_mut();
                 let shard = shards.find(|it| it.name_any() == shard).unwrap();
                 shard
                     .annotations_mut()
                     .insert(label::SWITCHOVER_TO.to_owned(), pod);
             }
-            Write::RemoveDecision => drop(self.seen.parent.annotations_mut().remove(SLOT_OWNER)),
+            Write::RemoveDecision => {
+                self.observed.parent.annotations_mut().remove(SLOT_OWNER);
+            }
         }
     }
 
@@ -336,7 +344,7 @@ impl World {
                 let migration = self.migration.as_mut().unwrap();
                 assert!(migration.ticks >= REPLICATED, "the keys have one copy");
                 for index in [migration.step.source, migration.step.target] {
-                    let shard = &self.seen.shards[&index];
+                    let shard = &self.observed.shards[&index];
                     assert!(spec(shard).step.is_some() && is_acknowledged(shard));
                 }
                 migration.is_held = false;
@@ -348,7 +356,7 @@ impl World {
             | Command::Save(_)
             | Command::AwaitFsync(_) => {}
             Command::Record(step) => {
-                record_step(self.seen.parent.status.as_mut().unwrap(), step);
+                record_step(self.observed.parent.status.as_mut().unwrap(), step);
             }
         }
     }
@@ -357,7 +365,7 @@ impl World {
         let is_silent = self.silent.contains(&index);
         let is_up = !self.down.contains(&index) && !is_silent;
         let reason = if is_silent { "NoMajority" } else { "" };
-        let Some(shard) = self.seen.shards.get_mut(&index) else {
+        let Some(shard) = self.observed.shards.get_mut(&index) else {
             return;
         };
         let condition = |kind: &str| {
@@ -379,7 +387,7 @@ impl World {
                 .filter(|it| it.type_ == "DataLost")
                 .map(|it| json!(it)),
         );
-        let claim = self.seen.claims.get(&index).map(|all| &all[0].uid);
+        let claim = self.observed.claims.get(&index).map(|all| &all[0].uid);
         let is_derived =
             self.maxmemory > 0 && !shard.spec.pipeline.config.contains_key("maxmemory");
         let status = json!({
@@ -402,7 +410,7 @@ impl World {
 
     /// A second passes for the servers and the shards' own controllers.
     pub(super) fn tick(&mut self) {
-        self.seen.now += SignedDuration::from_secs(1);
+        self.observed.now += SignedDuration::from_secs(1);
         if let Some(migration) = &mut self.migration {
             let most = if self.is_replica_frozen {
                 COPIED
@@ -419,8 +427,8 @@ impl World {
             ];
             self.data.extend(moved);
         }
-        for index in self.seen.shards.keys().copied().collect::<Vec<_>>() {
-            let spec = spec(&self.seen.shards[&index]);
+        for index in self.observed.shards.keys().copied().collect::<Vec<_>>() {
+            let spec = spec(&self.observed.shards[&index]);
             if spec.step.is_none() && self.down.remove(&index) {
                 assert_eq!(spec.slots, self.data[&index], "promoted with other slots");
             }
@@ -445,8 +453,8 @@ impl World {
         self.run_until(|world| world.phase() == "Ready" || is_asked(world));
         if is_asked(self) {
             let owner = self.server(0, true, self.step()).owner.unwrap();
-            let name = self.seen.shard_name(owner);
-            self.seen
+            let name = self.observed.shard_name(owner);
+            self.observed
                 .parent
                 .annotations_mut()
                 .insert(SLOT_OWNER.to_owned(), name);
@@ -454,6 +462,6 @@ impl World {
         }
         let map = &self.status().slot_map.as_ref().unwrap().shards;
         assert!(map.iter().eq(self.data.values()), "{map:?} {:?}", self.data);
-        assert_eq!(map.len(), usize::from(self.seen.desired_shards()));
+        assert_eq!(map.len(), usize::from(self.observed.desired_shards()));
     }
 }

@@ -20,9 +20,9 @@ fn progress(world: &mut World) -> String {
 fn a_new_cluster_stalls_on_its_spec_but_not_on_a_missing_secret() {
     let mut world = World::new(&json!({ "shards": 2, "template": {} }));
     assert_eq!(progress(&mut world), "Reconciling Pending");
-    world.seen.shared.blocked = Some("the Secret login does not exist".to_owned());
+    world.observed.shared.blocked = Some("the Secret login does not exist".to_owned());
     assert_eq!(progress(&mut world), "Reconciling Invalid");
-    world.seen.invalid = Some("spec.template.pipeline.replicas: too few".to_owned());
+    world.observed.invalid = Some("spec.template.pipeline.replicas: too few".to_owned());
     assert_eq!(progress(&mut world), "Stalled InvalidSpec");
 }
 
@@ -30,7 +30,7 @@ fn a_new_cluster_stalls_on_its_spec_but_not_on_a_missing_secret() {
 fn a_failover_is_reconciling_and_a_pause_is_not() {
     let mut world = World::ready(2);
     assert_eq!(progress(&mut world), "");
-    world.seen.parent.spec.template.paused = Some(true);
+    world.observed.parent.spec.template.paused = Some(true);
     assert_eq!(progress(&mut world), "");
     world.kill_master(0);
     assert_eq!(progress(&mut world), "Reconciling FailingOver");
@@ -39,17 +39,17 @@ fn a_failover_is_reconciling_and_a_pause_is_not() {
 #[test]
 fn a_shard_stalls_the_cluster_only_with_the_current_template() {
     let mut world = World::ready(2);
-    let shard = world.seen.shards.get_mut(&1).unwrap();
+    let shard = world.observed.shards.get_mut(&1).unwrap();
     let verdicts = [
         Verdict::new(ConditionType::Ready, false, Reason::NotYet, ""),
         Verdict::new(ConditionType::Stalled, true, Reason::DirectiveRefused, ""),
     ];
     let conditions = &mut shard.status.as_mut().unwrap().conditions;
     let generation = shard.metadata.generation;
-    condition::merge(conditions, &verdicts, generation, world.seen.now);
+    condition::merge(conditions, &verdicts, generation, world.observed.now);
     assert_eq!(progress(&mut world), "Stalled DirectiveRefused");
 
-    world.seen.parent.spec.template.pipeline.custom_config = vec!["hz 20".to_owned()];
+    world.observed.parent.spec.template.pipeline.custom_config = vec!["hz 20".to_owned()];
     assert_eq!(progress(&mut world), "Reconciling Updating");
     // The shard has the new template now, and its status is outdated.
     world.reconcile(usize::MAX);

@@ -40,11 +40,11 @@ fn a_target_that_keeps_rejecting_keys_is_reported() {
 fn read_only_cancels_a_copy_and_postpones_the_resharding() {
     let mut world = shrinking();
     world.run_until(has_started);
-    world.seen.parent.spec.template.read_only = true;
+    world.observed.parent.spec.template.read_only = true;
     world.run_until(|world| world.resharding_reason() == "Waiting");
     assert!(world.step().is_none() && !is_released(&world));
-    assert!(world.seen.shards.values().all(|it| it.spec.read_only));
-    world.seen.parent.spec.template.read_only = false;
+    assert!(world.observed.shards.values().all(|it| it.spec.read_only));
+    world.observed.parent.spec.template.read_only = false;
     world.settle();
 }
 
@@ -52,7 +52,7 @@ fn read_only_cancels_a_copy_and_postpones_the_resharding() {
 fn read_only_reaches_the_target_after_its_cut_over() {
     let mut world = shrinking();
     world.run_until(is_at(StepStage::CuttingOver));
-    world.seen.parent.spec.template.read_only = true;
-    world.run_until(|world| world.seen.shards[&0].spec.read_only);
+    world.observed.parent.spec.template.read_only = true;
+    world.run_until(|world| world.observed.shards[&0].spec.read_only);
     assert!(is_at(StepStage::Moved)(&world));
 }

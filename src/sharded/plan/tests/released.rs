@@ -21,7 +21,7 @@ fn recreated(spec: &Value, objects: &[Value]) -> World {
         let metadata = &object["metadata"];
         let shard = metadata["labels"][label::PIPELINE].as_str().unwrap();
         let (_, index) = shard.rsplit_once("-s").unwrap();
-        let claims = world.seen.claims.entry(index.parse().unwrap());
+        let claims = world.observed.claims.entry(index.parse().unwrap());
         claims.or_default().push(Claim {
             record: metadata["annotations"][SLOT_MAP]
                 .as_str()

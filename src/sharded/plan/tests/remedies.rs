@@ -23,12 +23,12 @@ fn message(world: &mut World, reason: &str) -> String {
 /// Returns the edited spec.
 fn follow(world: &mut World, reason: &str, words: &str) -> Value {
     let message = message(world, reason);
-    let manifest = json!({ "kind": SHARDED, "spec": world.seen.parent.spec });
+    let manifest = json!({ "kind": SHARDED, "spec": world.observed.parent.spec });
     let followed = advice::follow(&message, words, &manifest);
     let Ok(Instruction::Apply(mut manifest)) = followed else {
         panic!("{message}: {followed:?}");
     };
-    world.seen.parent.spec = serde_json::from_value(manifest["spec"].clone()).unwrap();
+    world.observed.parent.spec = serde_json::from_value(manifest["spec"].clone()).unwrap();
     manifest["spec"].take()
 }
 
@@ -56,7 +56,7 @@ fn a_scale_in_fits_after_the_memory_is_raised() {
         let mut world = World::new(&json!({ "shards": 3, "template": template }));
         (world.maxmemory, world.grown_memory) = (max_memory(&template, grown), grown);
         world.settle();
-        world.seen.parent.spec.shards = 2;
+        world.observed.parent.spec.shards = 2;
         let spec = follow(&mut world, "InsufficientMemory", "raise");
         world.maxmemory = max_memory(&spec["template"], grown);
         world.settle();
@@ -68,11 +68,11 @@ fn a_scale_out_can_give_way_to_foreign_data_or_replace_it() {
     for reason in ["NameTaken", "ExistingData"] {
         let mut world = World::ready(1);
         if reason == "NameTaken" {
-            world.seen.taken.push(1);
+            world.observed.taken.push(1);
         } else {
-            world.seen.claims.insert(1, vec![Claim::default()]);
+            world.observed.claims.insert(1, vec![Claim::default()]);
         }
-        world.seen.parent.spec.shards = 2;
+        world.observed.parent.spec.shards = 2;
         let message = message(&mut world, reason);
         assert!(message.find("set ").unwrap() < message.find("delete ").unwrap());
 
@@ -80,8 +80,8 @@ fn a_scale_out_can_give_way_to_foreign_data_or_replace_it() {
         follow(&mut harmless, reason, "set");
         harmless.settle();
 
-        world.seen.taken.clear();
-        world.seen.claims.remove(&1);
+        world.observed.taken.clear();
+        world.observed.claims.remove(&1);
         world.settle();
     }
 }

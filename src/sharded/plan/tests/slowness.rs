@@ -21,7 +21,7 @@ fn run(world: &mut World, seconds: u16) {
 }
 
 fn is_holding_promotions(world: &World) -> bool {
-    let mut shards = world.seen.shards.values();
+    let mut shards = world.observed.shards.values();
     shards.any(|it| spec(it).step.is_some())
 }
 
@@ -79,7 +79,7 @@ fn a_cut_over_that_cannot_proceed_lets_the_dukes_promote_again() {
 #[test]
 fn a_cut_over_whose_commands_keep_failing_is_reported_and_postponed() {
     let mut world = cutting_over();
-    world.seen.failure = Some("ERR Function hit already exists".to_owned());
+    world.observed.failure = Some("ERR Function hit already exists".to_owned());
     for _ in 0..130 {
         world.tick();
         world.reconcile(0);

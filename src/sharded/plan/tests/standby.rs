@@ -21,7 +21,7 @@ fn new() -> World {
 
 /// A shard reports `progress`, and waits for `waiting_for`.
 fn report(world: &mut World, index: u16, progress: &Value, waiting_for: &[&str]) {
-    let shard = world.seen.shards.get_mut(&index).unwrap();
+    let shard = world.observed.shards.get_mut(&index).unwrap();
     let condition = |kind: &str| {
         json!({
             "type": kind, "status": "True", "reason": "AsWanted", "message": "",
@@ -55,14 +55,14 @@ fn progress(world: &World) -> &ShardedStandby {
 }
 
 fn request(world: &mut World, promote: Promote) {
-    let standby = world.seen.parent.spec.template.standby.as_mut();
+    let standby = world.observed.parent.spec.template.standby.as_mut();
     standby.unwrap().promote = promote;
     world.reconcile(usize::MAX);
 }
 
 /// What each shard is asked to do, and whether it may.
 fn requests(world: &World) -> Vec<(Promote, bool)> {
-    let shards = world.seen.shards.values();
+    let shards = world.observed.shards.values();
     shards
         .map(|it| {
             (
@@ -76,7 +76,7 @@ fn requests(world: &World) -> Vec<(Promote, bool)> {
 fn following() -> World {
     let mut world = new();
     world.reconcile(usize::MAX);
-    assert!(world.seen.shards.len() == 1 && spec(&world.seen.shards[&0]).surveys_source);
+    assert!(world.observed.shards.len() == 1 && spec(&world.observed.shards[&0]).surveys_source);
     report(&mut world, 0, &in_stage("Pending"), &[]);
     world.data.insert(0, MAP[0].parse().unwrap());
     for index in [0, 1] {
@@ -100,7 +100,7 @@ fn promoted() -> World {
 #[test]
 fn a_standby_has_the_shards_of_its_source_and_is_at_rest() {
     let mut world = following();
-    let slots = world.seen.shards.values().map(|it| &spec(it).slots);
+    let slots = world.observed.shards.values().map(|it| &spec(it).slots);
     assert_eq!(json!(slots.collect::<Vec<_>>()), json!(MAP));
     let plan = world.plan();
     assert_eq!(&plan.status, world.status());
@@ -134,7 +134,7 @@ fn a_standby_that_follows_reports_its_lag_instead_of_unserved_slots() {
         "{shown}"
     );
 
-    world.seen.shards.get_mut(&1).unwrap().status = None;
+    world.observed.shards.get_mut(&1).unwrap().status = None;
     world.reconcile(usize::MAX);
     assert!(available(&world).starts_with("False SlotsUnserved"));
 }
@@ -151,7 +151,7 @@ fn no_shard_may_promote_before_all_are_at_the_fence() {
     assert_eq!(requests(&world), [(Promote::WhenFenced, false); 2]);
 
     let mut cancelled = world.clone();
-    let template = &mut cancelled.seen.parent.spec.template;
+    let template = &mut cancelled.observed.parent.spec.template;
     template.standby.as_mut().unwrap().promote = Promote::Never;
     report(&mut cancelled, 0, &at_fence(), &[]);
     assert_eq!(requests(&cancelled), [(Promote::Never, false); 2]);
@@ -169,10 +169,10 @@ fn force_waits_for_a_pause_and_for_a_shard_that_has_not_begun() {
     let mut world = following();
     report(&mut world, 1, &in_stage("Pending"), &[]);
     request(&mut world, Promote::Force);
-    world.seen.parent.spec.template.paused = Some(true);
+    world.observed.parent.spec.template.paused = Some(true);
     report(&mut world, 1, &in_stage("Following"), &[]);
     assert_eq!(requests(&world), [(Promote::WhenFenced, false); 2]);
-    world.seen.parent.spec.template.paused = None;
+    world.observed.parent.spec.template.paused = None;
     world.reconcile(usize::MAX);
     assert_eq!(requests(&world), [(Promote::Force, true); 2]);
 }
@@ -181,17 +181,17 @@ fn force_waits_for_a_pause_and_for_a_shard_that_has_not_begun() {
 fn a_promoted_cluster_reshards_and_never_follows_again() {
     let changes: [fn(&mut World); 4] = [
         |_| {},
-        |world| world.seen.parent.spec.template.standby = None,
+        |world| world.observed.parent.spec.template.standby = None,
         |world| request(world, Promote::Never),
         World::recreate,
     ];
     for change in changes {
         let mut world = promoted();
-        world.seen.parent.spec.template.backup = None;
+        world.observed.parent.spec.template.backup = None;
         world.tick();
         change(&mut world);
         world.settle();
-        let mut shards = world.seen.shards.values();
+        let mut shards = world.observed.shards.values();
         assert!(shards.all(|it| it.spec.standby.is_none()));
     }
     let mut world = promoted();
@@ -214,20 +214,20 @@ fn a_recreated_standby_does_not_serve_its_copy() {
     }
     surveying.recreate();
     surveying.reconcile(usize::MAX);
-    assert!(spec(&surveying.seen.shards[&0]).surveys_source);
+    assert!(spec(&surveying.observed.shards[&0]).surveys_source);
     assert!(surveying.status().data_holders.is_empty());
 }
 
 #[test]
 fn the_section_can_be_removed_only_before_a_shard_copies() {
     let mut world = following();
-    world.seen.parent.spec.template.standby = None;
-    assert!(refusal(&world.seen).is_some());
+    world.observed.parent.spec.template.standby = None;
+    assert!(refusal(&world.observed).is_some());
 
     let mut world = new();
     world.reconcile(usize::MAX);
-    world.seen.parent.spec.template.standby = None;
-    assert_eq!(refusal(&world.seen), None);
+    world.observed.parent.spec.template.standby = None;
+    assert_eq!(refusal(&world.observed), None);
     world.settle();
     assert_eq!(world.status().standby, None);
 }
@@ -236,11 +236,17 @@ fn the_section_can_be_removed_only_before_a_shard_copies() {
 fn the_shards_of_a_standby_are_updated_in_turn() {
     let mut world = following();
     for index in [0, 1] {
-        let status = world.seen.shards.get_mut(&index).unwrap().status.as_mut();
+        let status = world
+            .observed
+            .shards
+            .get_mut(&index)
+            .unwrap()
+            .status
+            .as_mut();
         status.unwrap().shard.as_mut().unwrap().update_pending = true;
     }
     world.reconcile(usize::MAX);
-    assert!(spec(&world.seen.shards[&0]).may_update);
+    assert!(spec(&world.observed.shards[&0]).may_update);
     report(&mut world, 0, &in_stage("Following"), &[]);
-    assert!(spec(&world.seen.shards[&1]).may_update);
+    assert!(spec(&world.observed.shards[&1]).may_update);
 }

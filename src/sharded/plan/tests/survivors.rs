@@ -17,7 +17,7 @@ fn survivors() -> Observation {
     let mut world = shrinking();
     world.run_until(is_released);
     assert!(is_at(StepStage::CuttingOver)(&world));
-    let mut servers = world.seen.servers.clone();
+    let mut servers = world.observed.servers.clone();
     for (index, all) in &mut servers {
         world.kill_master(*index);
         all.retain(|it| !it.is_master);
@@ -25,42 +25,42 @@ fn survivors() -> Observation {
     }
     Observation {
         servers,
-        ..world.seen
+        ..world.observed
     }
 }
 
-fn of(seen: &mut Observation, index: u16) -> &mut Vec<Server> {
-    seen.servers.get_mut(&index).unwrap()
+fn of(observed: &mut Observation, index: u16) -> &mut Vec<Server> {
+    observed.servers.get_mut(&index).unwrap()
 }
 
 fn stage_after(change: impl FnOnce(&mut Observation)) -> StepStage {
-    let mut seen = survivors();
-    change(&mut seen);
-    planned_stage(&plan::plan(&seen)).unwrap()
+    let mut observed = survivors();
+    change(&mut observed);
+    planned_stage(&plan::plan(&observed)).unwrap()
 }
 
 #[test]
 fn the_source_keeps_the_slots_unless_a_replica_saw_them_move() {
     assert_eq!(stage_after(|_| {}), StepStage::Copying);
-    let heard = stage_after(|seen| of(seen, TARGET)[0].owner = Some(TARGET));
-    let deleted = stage_after(|seen| of(seen, SOURCE)[0].has_keys = Some(false));
+    let heard = stage_after(|observed| of(observed, TARGET)[0].owner = Some(TARGET));
+    let deleted = stage_after(|observed| of(observed, SOURCE)[0].has_keys = Some(false));
     assert_eq!([heard, deleted], [StepStage::Moved; 2]);
 }
 
 #[test]
 fn missing_or_conflicting_evidence_decides_nothing() {
     let changes: [fn(&mut Observation); 6] = [
-        |seen| of(seen, SOURCE).clear(),
-        |seen| of(seen, TARGET).clear(),
-        |seen| of(seen, TARGET)[0].owner = None,
-        |seen| of(seen, SOURCE)[0].has_keys = None,
-        |seen| {
-            let mut other = of(seen, SOURCE)[0].clone();
+        |observed| of(observed, SOURCE).clear(),
+        |observed| of(observed, TARGET).clear(),
+        |observed| of(observed, TARGET)[0].owner = None,
+        |observed| of(observed, SOURCE)[0].has_keys = None,
+        |observed| {
+            let mut other = of(observed, SOURCE)[0].clone();
             other.has_keys = Some(false);
-            of(seen, SOURCE).push(other);
+            of(observed, SOURCE).push(other);
         },
-        |seen| {
-            let template = &mut seen.parent.spec.template;
+        |observed| {
+            let template = &mut observed.parent.spec.template;
             (template.durability, template.pipeline.replicas) = (Some(Durability::Acked), 3);
         },
     ];

@@ -13,12 +13,12 @@ fn the_shards_follow_an_unknown_field_of_the_template_unless_it_is_invalid() {
         (json!({}), Some("invalid".to_owned()), json!({ "b": 2 })),
         (json!({}), None, json!(null)),
     ] {
-        let edited = World::new(&json!({ "template": template })).seen.parent;
-        world.seen.parent.spec.template = edited.spec.template;
-        world.seen.invalid = invalid;
+        let edited = World::new(&json!({ "template": template })).observed.parent;
+        world.observed.parent.spec.template = edited.spec.template;
+        world.observed.invalid = invalid;
         world.reconcile(usize::MAX);
         for index in 0..2 {
-            let shard = json!(world.seen.shards[&index]);
+            let shard = json!(world.observed.shards[&index]);
             assert_eq!(shard["spec"]["later"], expected);
         }
         assert_eq!(world.plan().writes, []);
@@ -31,11 +31,11 @@ fn the_first_shard_gets_the_binding_template_only_for_bindings() {
     for (bindings, expected) in [(json!([]), [0, 0]), (json!([entry]), [1, 0])] {
         let template =
             json!({ "binding": { "template": { "URL": "$(uri)" } }, "bindings": bindings });
-        let edited = World::new(&json!({ "template": template })).seen.parent;
+        let edited = World::new(&json!({ "template": template })).observed.parent;
         let mut world = World::ready(2);
-        world.seen.parent.spec.template = edited.spec.template;
+        world.observed.parent.spec.template = edited.spec.template;
         world.reconcile(usize::MAX);
-        let keys = [0, 1].map(|index| world.seen.shards[&index].spec.binding.template.len());
+        let keys = [0, 1].map(|index| world.observed.shards[&index].spec.binding.template.len());
         assert_eq!(keys, expected);
     }
 }

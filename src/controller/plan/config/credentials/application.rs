@@ -11,12 +11,12 @@ use crate::{
     api::{Reason, access::HeldUser},
     controller::{
         client_access::user::UserDecision,
-        memory::{Outcomes, Setting},
         observe::DataPod,
         plan::{
-            input::view::Situation,
+            input::view::GroupView,
             step::{Action, ServerCommand, Step},
         },
+        state::{Outcomes, Setting},
     },
     redis_client::node::NodeReport,
     render::ApplicationUser,
@@ -77,26 +77,30 @@ impl Server<'_> {
 
 /// Compares what servers say with what is wanted.
 #[must_use]
-pub fn settle(now: &Situation<'_>, outcomes: &Outcomes) -> Users {
+pub fn settle(now: &GroupView<'_>, outcomes: &Outcomes) -> Users {
     let servers: Vec<Server<'_>> = servers(now).collect();
-    let wanted = &now.wanted.credentials.users;
-    let in_file = wanted.iter();
+    let desired = &now.desired.credentials.users;
+    let in_file = desired.iter();
     let in_file = in_file
         .filter_map(|(name, decision)| Some((name.clone(), for_file(name, decision, &servers)?)));
     Users {
         in_file: in_file.collect(),
         steps: servers
             .iter()
-            .flat_map(|server| steps(server, wanted, outcomes))
+            .flat_map(|server| steps(server, desired, outcomes))
             .collect(),
-        shortcoming: missing(wanted)
-            .or_else(|| refused(wanted, &servers, outcomes))
-            .or_else(|| differing(wanted, &servers)),
+        shortcoming: missing(desired)
+            .or_else(|| refused(desired, &servers, outcomes))
+            .or_else(|| differing(desired, &servers)),
     }
 }
 
-fn servers<'a>(now: &Situation<'a>) -> impl Iterator<Item = Server<'a>> {
-    let running = now.seen.data.iter().filter(|pod| pod.facts.is_running());
+fn servers<'a>(now: &GroupView<'a>) -> impl Iterator<Item = Server<'a>> {
+    let running = now
+        .observed
+        .data
+        .iter()
+        .filter(|pod| pod.facts.is_running());
     running.filter_map(|pod| {
         let report = pod.answer.given()?;
         let held = &report.logins.as_ref()?.users;
@@ -110,21 +114,21 @@ fn for_file(
     decision: &UserDecision,
     servers: &[Server<'_>],
 ) -> Option<ApplicationUser> {
-    let wanted = decision.user.as_ref()?;
+    let desired = decision.user.as_ref()?;
     let former = decision.in_file.as_ref();
-    let is_known = former.is_some_and(|former| former.rights == wanted.rights);
-    let is_taken = !servers.is_empty() && servers.iter().all(|server| server.has(name, wanted));
+    let is_known = former.is_some_and(|former| former.rights == desired.rights);
+    let is_taken = !servers.is_empty() && servers.iter().all(|server| server.has(name, desired));
     if is_known || is_taken {
-        Some(wanted.clone())
+        Some(desired.clone())
     } else {
-        former.map(|former| with_passwords_of(wanted, former))
+        former.map(|former| with_passwords_of(desired, former))
     }
 }
 
 /// A user with its former rights. Passwords never wait for rights: somebody may know the old ones who should not.
-fn with_passwords_of(wanted: &ApplicationUser, former: &ApplicationUser) -> ApplicationUser {
+fn with_passwords_of(desired: &ApplicationUser, former: &ApplicationUser) -> ApplicationUser {
     ApplicationUser {
-        access: wanted.access.clone(),
+        access: desired.access.clone(),
         rights: former.rights.clone(),
     }
 }
@@ -132,14 +136,14 @@ fn with_passwords_of(wanted: &ApplicationUser, former: &ApplicationUser) -> Appl
 /// What to tell one server.
 fn steps(
     server: &Server<'_>,
-    wanted: &BTreeMap<String, UserDecision>,
+    desired: &BTreeMap<String, UserDecision>,
     outcomes: &Outcomes,
 ) -> Vec<Step> {
     let Some(node) = server.pod.address() else {
         return Vec::new();
     };
     let pod = &server.pod.facts.name;
-    let users = wanted.iter();
+    let users = desired.iter();
     let told = users
         .filter_map(|(name, decision)| Some((name, server.wants(name, decision, outcomes)?)))
         .filter(|(name, user)| !server.has(name, user))
@@ -160,7 +164,7 @@ fn steps(
     let gone = server
         .held
         .keys()
-        .filter(|name| !wanted.contains_key(*name));
+        .filter(|name| !desired.contains_key(*name));
     let deleted = gone.map(|name| {
         let name = name.clone();
         let why = format!("{pod} has ACL user {name}, which is not in the spec");
@@ -172,18 +176,18 @@ fn steps(
     told.chain(deleted).collect()
 }
 
-fn missing(wanted: &BTreeMap<String, UserDecision>) -> Option<(Reason, String)> {
-    wanted
+fn missing(desired: &BTreeMap<String, UserDecision>) -> Option<(Reason, String)> {
+    desired
         .values()
         .find_map(|decision| decision.missing.clone())
 }
 
 fn refused(
-    wanted: &BTreeMap<String, UserDecision>,
+    desired: &BTreeMap<String, UserDecision>,
     servers: &[Server<'_>],
     outcomes: &Outcomes,
 ) -> Option<(Reason, String)> {
-    let users = wanted.iter();
+    let users = desired.iter();
     let mut users = users.filter_map(|(name, decision)| Some((name, decision.user.as_ref()?)));
     users.find_map(|(name, user)| {
         let mut refusals = servers
@@ -201,18 +205,18 @@ fn refused(
 }
 
 fn differing(
-    wanted: &BTreeMap<String, UserDecision>,
+    desired: &BTreeMap<String, UserDecision>,
     servers: &[Server<'_>],
 ) -> Option<(Reason, String)> {
-    let is_as_wanted = |server: &&Server<'_>| {
-        let mut users = wanted.iter();
+    let is_as_desired = |server: &&Server<'_>| {
+        let mut users = desired.iter();
         let all = users.all(|(name, decision)| {
             let user = decision.user.as_ref();
             user.is_none_or(|user| server.has(name, user))
         });
-        all && server.held.keys().all(|name| wanted.contains_key(name))
+        all && server.held.keys().all(|name| desired.contains_key(name))
     };
-    let others = servers.iter().filter(|server| !is_as_wanted(server));
+    let others = servers.iter().filter(|server| !is_as_desired(server));
     let pods: Vec<&str> = others
         .map(|server| server.pod.facts.name.as_str())
         .collect();

@@ -16,7 +16,7 @@ use crate::{
         observe::{DataPod, Observation},
         plan::{
             config::settings::encryption,
-            input::{Requirements, view::Situation},
+            input::{Requirements, view::GroupView},
         },
     },
     kubernetes::kind::{Kind, ObjectId},
@@ -27,23 +27,23 @@ use crate::{
 };
 
 /// The login of each Secret that can be written.
-pub(crate) fn logins(now: &Situation<'_>) -> BTreeMap<String, UserLogin> {
-    let desired = now.wanted.credentials.bindings.logins.iter();
+pub(crate) fn logins(now: &GroupView<'_>) -> BTreeMap<String, UserLogin> {
+    let desired = now.desired.credentials.bindings.logins.iter();
     let decided = desired.filter_map(|(secret, login)| {
         let accepted = login
             .clone()
             .filter(|it| awaited(now, secret, it).is_none());
         Some((
             secret.clone(),
-            accepted.or_else(|| published(now.seen, secret))?,
+            accepted.or_else(|| published(now.observed, secret))?,
         ))
     });
     decided.collect()
 }
 
 /// Why a Secret lacks its desired login, if servers are the cause.
-pub(super) fn shortcoming(now: &Situation<'_>) -> Option<(Reason, String)> {
-    now.wanted
+pub(super) fn shortcoming(now: &GroupView<'_>) -> Option<(Reason, String)> {
+    now.desired
         .credentials
         .bindings
         .logins
@@ -59,24 +59,24 @@ pub(super) fn shortcoming(now: &Situation<'_>) -> Option<(Reason, String)> {
 }
 
 /// Whether a login is unpublished, so that the plan needs the ACLs of the other shards.
-pub(crate) fn is_pending(wanted: &Requirements, seen: &Observation) -> bool {
-    let mut desired = wanted.credentials.bindings.logins.iter();
-    desired.any(|(secret, login)| {
+pub(crate) fn is_pending(desired: &Requirements, observed: &Observation) -> bool {
+    let mut logins = desired.credentials.bindings.logins.iter();
+    logins.any(|(secret, login)| {
         login
             .as_ref()
-            .is_some_and(|it| !is_published(seen, secret, it))
+            .is_some_and(|it| !is_published(observed, secret, it))
     })
 }
 
 /// What all binding Secrets keep from the first one that exists.
-pub(crate) fn kept(now: &Situation<'_>) -> Published {
-    let own = now.wanted.names.binding_secret();
+pub(crate) fn kept(now: &GroupView<'_>) -> Published {
+    let own = now.desired.names.binding_secret();
     let mut names = [&own]
         .into_iter()
-        .chain(now.wanted.credentials.bindings.logins.keys());
-    let found = names.find_map(|name| live(now.seen, name));
+        .chain(now.desired.credentials.bindings.logins.keys());
+    let found = names.find_map(|name| live(now.observed, name));
     let found = found.map(Published::read).unwrap_or_default();
-    let is_replacing = now.wanted.config.encryption.as_ref().is_some_and(|wish| {
+    let is_replacing = now.desired.config.encryption.as_ref().is_some_and(|wish| {
         let both = wish.offer.as_ref().ok().zip(wish.present.as_ref());
         both.is_some_and(|(offer, present)| offer.certificate != present.certificate)
     });
@@ -87,28 +87,30 @@ pub(crate) fn kept(now: &Situation<'_>) -> Published {
     }
 }
 
-fn published(seen: &Observation, secret: &str) -> Option<UserLogin> {
-    UserLogin::read(live(seen, secret)?)
+fn published(observed: &Observation, secret: &str) -> Option<UserLogin> {
+    UserLogin::read(live(observed, secret)?)
 }
 
-fn live<'a>(seen: &'a Observation, secret: &str) -> Option<&'a Secret> {
+fn live<'a>(observed: &'a Observation, secret: &str) -> Option<&'a Secret> {
     let id = ObjectId {
         kind: Kind::Secret,
         name: secret.to_owned(),
     };
-    seen.live
+    observed
+        .live
         .get(&id)
-        .or_else(|| seen.lost.get(&id))?
+        .or_else(|| observed.lost.get(&id))?
         .downcast()
 }
 
-fn is_published(seen: &Observation, secret: &str, login: &UserLogin) -> bool {
-    published(seen, secret).is_some_and(|it| it.user == login.user && it.password == login.password)
+fn is_published(observed: &Observation, secret: &str, login: &UserLogin) -> bool {
+    published(observed, secret)
+        .is_some_and(|it| it.user == login.user && it.password == login.password)
 }
 
 /// The pod or shard that keeps a new login from being published.
-fn awaited<'a>(now: &Situation<'a>, secret: &str, login: &UserLogin) -> Option<&'a str> {
-    if is_published(now.seen, secret, login) {
+fn awaited<'a>(now: &GroupView<'a>, secret: &str, login: &UserLogin) -> Option<&'a str> {
+    if is_published(now.observed, secret, login) {
         return None;
     }
     let hash = client::hash(&login.password);
@@ -119,13 +121,13 @@ fn awaited<'a>(now: &Situation<'a>, secret: &str, login: &UserLogin) -> Option<&
         is_master || pod.facts.ready || pod.answer.given().is_some()
     };
     let mut servers: Vec<(&str, Option<&Logins>)> = Vec::new();
-    for pod in now.seen.data.iter().filter(counts) {
+    for pod in now.observed.data.iter().filter(counts) {
         let logins = pod.answer.given().and_then(|it| it.logins.as_ref());
         servers.push((pod.facts.name.as_str(), logins));
     }
     // Without servers, the ACL file that they will start with decides.
     let in_file = now
-        .wanted
+        .desired
         .credentials
         .users
         .get(&login.user)
@@ -133,7 +135,7 @@ fn awaited<'a>(now: &Situation<'a>, secret: &str, login: &UserLogin) -> Option<&
     if servers.is_empty() && !in_file.is_some_and(|it| admits(&it.access)) {
         return Some("a server");
     }
-    for peer in &now.seen.peers.shards {
+    for peer in &now.observed.peers.shards {
         if peer.logins.is_empty() && !peer.slots.is_empty() {
             servers.push((peer.name.as_str(), None));
         }

@@ -12,34 +12,38 @@ use crate::{
     controller::{
         observe::DataPod,
         plan::{
-            input::view::Situation,
+            input::view::GroupView,
             step::{Action, ServerCommand, Step},
         },
     },
 };
 
 /// Data pods that answer, with what they say of ordinary clients; nothing if they do not tell.
-fn answering<'a>(now: &Situation<'a>) -> impl Iterator<Item = (&'a DataPod, Option<&'a Logins>)> {
-    let running = now.seen.data.iter().filter(|pod| pod.facts.is_running());
+fn answering<'a>(now: &GroupView<'a>) -> impl Iterator<Item = (&'a DataPod, Option<&'a Logins>)> {
+    let running = now
+        .observed
+        .data
+        .iter()
+        .filter(|pod| pod.facts.is_running());
     running.filter_map(|pod| Some((pod, pod.answer.given()?.logins.as_ref())))
 }
 
 /// What to tell servers that let others in than they should, or differ in `CONFIG GET`.
 #[must_use]
-pub fn steps(now: &Situation<'_>) -> Vec<Step> {
-    let Some(wanted) = &now.wanted.credentials.clients else {
+pub fn steps(now: &GroupView<'_>) -> Vec<Step> {
+    let Some(desired) = &now.desired.credentials.clients else {
         return Vec::new();
     };
     let differs =
-        |has: &Logins| has.clients != wanted.access || has.reads_config != wanted.reads_config;
+        |has: &Logins| has.clients != desired.access || has.reads_config != desired.reads_config;
     answering(now)
         .filter(|(_, has)| has.is_some_and(differs))
         .filter_map(|(pod, _)| {
             let action = Action::Server(
                 pod.address()?,
                 ServerCommand::SetClientAccess {
-                    access: wanted.access.clone(),
-                    reads_config: wanted.reads_config,
+                    access: desired.access.clone(),
+                    reads_config: desired.reads_config,
                 },
             );
             let why = format!(
@@ -53,9 +57,9 @@ pub fn steps(now: &Situation<'_>) -> Vec<Step> {
 
 /// Whether the master may let others in than the spec asks for, and cannot be asked.
 #[must_use]
-pub fn is_master_silent(now: &Situation<'_>) -> bool {
-    let wanted = now.wanted.credentials.clients.as_ref();
-    let asks = wanted.is_some_and(|wanted| wanted.access != ClientAccess::Open);
+pub fn is_master_silent(now: &GroupView<'_>) -> bool {
+    let desired = now.desired.credentials.clients.as_ref();
+    let asks = desired.is_some_and(|desired| desired.access != ClientAccess::Open);
     asks && now
         .master
         .is_some_and(|master| master.answer.given().is_none())
@@ -63,20 +67,20 @@ pub fn is_master_silent(now: &Situation<'_>) -> bool {
 
 /// Why clients cannot log in everywhere as the spec asks for, if so.
 #[must_use]
-pub fn shortcoming(now: &Situation<'_>) -> Option<(Reason, String)> {
-    let wanted = now.wanted.credentials.clients.as_ref()?;
-    if let Some(missing) = &wanted.missing {
+pub fn shortcoming(now: &GroupView<'_>) -> Option<(Reason, String)> {
+    let desired = now.desired.credentials.clients.as_ref()?;
+    if let Some(missing) = &desired.missing {
         return Some(missing.clone());
     }
     let differing =
-        answering(now).filter(|(_, has)| has.is_some_and(|has| has.clients != wanted.access));
+        answering(now).filter(|(_, has)| has.is_some_and(|has| has.clients != desired.access));
     let pods: Vec<&str> = differing.map(|(pod, _)| pod.facts.name.as_str()).collect();
     if !pods.is_empty() {
         let pods = pods.join(", ");
         let message = format!("the operator is updating client passwords on {pods}");
         return Some((Reason::NotYet, message));
     }
-    if wanted.access == ClientAccess::Open {
+    if desired.access == ClientAccess::Open {
         // Without a password nothing is missing, whatever a server cannot be told.
         return None;
     }
@@ -87,7 +91,7 @@ pub fn shortcoming(now: &Situation<'_>) -> Option<(Reason, String)> {
             "servers started by an earlier operator version cannot change client passwords at run \
              time; start a rolling restart: kubectl annotate pipeline {} \
              kubectl.kubernetes.io/restartedAt=\"$(date --iso-8601=seconds)\" --overwrite",
-            now.wanted.names.pipeline()
+            now.desired.names.pipeline()
         );
         (Reason::RestartNeeded, message)
     })

@@ -6,28 +6,28 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 
 use crate::{
     api::{Pipeline, Reason, names::Names},
-    controller::{memory::ConfigState, plan::input::view::Situation},
+    controller::{plan::input::view::GroupView, state::ConfigState},
 };
 
 const BEGINNING: &str = "clients are being refused for a missing or wrong password";
 
 /// The warning of a Pipeline or shard. Notes the master's counters in `memory`.
-pub(crate) fn warning(now: &Situation<'_>, state: &mut ConfigState) -> Option<String> {
+pub(crate) fn warning(now: &GroupView<'_>, state: &mut ConfigState) -> Option<String> {
     let secret = now
-        .wanted
+        .desired
         .credentials
         .clients
         .as_ref()?
         .generated_in
         .as_ref()?;
     if let Some(master) = now.master.and_then(|it| it.answer.given()) {
-        let is_reported = is_in(&now.seen.status.conditions);
+        let is_reported = is_in(&now.observed.status.conditions);
         state
             .refused_logins
-            .update(master, is_reported, now.seen.at);
+            .update(master, is_reported, now.observed.at);
     }
-    let is_due = state.refused_logins.are_all(now.seen.at);
-    is_due.then(|| message(secret, now.wanted.shard.is_some()))
+    let is_due = state.refused_logins.are_all(now.observed.at);
+    is_due.then(|| message(secret, now.desired.shard.is_some()))
 }
 
 /// The warning of the `ShardedPipeline` with this name, if one of its shards has it.

@@ -11,7 +11,7 @@ use k8s_openapi::api::core::v1::{ConfigMap, Service};
 use super::obstacle::announcing_peer;
 use crate::{
     api::ExternalEndpoint,
-    controller::plan::input::view::Situation,
+    controller::plan::input::view::GroupView,
     kubernetes::kind::{Kind, Object, ObjectId},
     render::{
         announcement::{self, HOSTNAME},
@@ -32,19 +32,19 @@ pub(crate) struct Delayed {
 }
 
 /// The addresses whose delay has not passed.
-pub(crate) fn delayed(now: &Situation<'_>) -> Vec<Delayed> {
-    let live = now.seen.live.values();
+pub(crate) fn delayed(now: &GroupView<'_>) -> Vec<Delayed> {
+    let live = now.observed.live.values();
     live.filter_map(|it| of_service(now, it.downcast()?))
         .collect()
 }
 
-fn of_service(now: &Situation<'_>, live: &Service) -> Option<Delayed> {
+fn of_service(now: &GroupView<'_>, live: &Service) -> Option<Delayed> {
     let ExternalEndpoint { service, host, .. } = endpoint(live)?;
     let created = live.metadata.creation_timestamp.as_ref()?.0;
     let has_default = has_named_load_balancer(live) && joins_running_cluster(now, created);
     let default = has_default.then_some(NAMED_DELAY);
-    let delay = now.wanted.discovery.external_delay.or(default)?;
-    let is_new = delay.is_positive() && now.seen.time.duration_since(created) < delay;
+    let delay = now.desired.discovery.external_delay.or(default)?;
+    let is_new = delay.is_positive() && now.observed.time.duration_since(created) < delay;
     (is_new && !is_announced(now, &host)).then(|| Delayed {
         message: format!(
             "Service/{service} was created at {created:.0}, and its load balancer {host} gets {} s to start working; \
@@ -56,16 +56,16 @@ fn of_service(now: &Situation<'_>, live: &Service) -> Option<Delayed> {
 }
 
 /// Whether a Service was added to a cluster whose clients can keep using other addresses.
-fn joins_running_cluster(now: &Situation<'_>, created: Timestamp) -> bool {
+fn joins_running_cluster(now: &GroupView<'_>, created: Timestamp) -> bool {
     let own = data_object(now, Kind::Service);
     let own = own.and_then(|it| it.meta().creation_timestamp.as_ref());
     let is_added = own.is_some_and(|it| created.duration_since(it.0) > CREATION);
-    now.wanted.shard.is_some() && (is_added || announcing_peer(now).is_some())
+    now.desired.shard.is_some() && (is_added || announcing_peer(now).is_some())
 }
 
 /// Whether the status, a server or a server's file has this hostname.
-fn is_announced(now: &Situation<'_>, host: &str) -> bool {
-    let record = now.seen.status.discovery.iter();
+fn is_announced(now: &GroupView<'_>, host: &str) -> bool {
+    let record = now.observed.status.discovery.iter();
     let recorded = record.flat_map(|it| it.hosts.values());
     let running = now.servers().filter_map(|(_, it)| it.config.get(HOSTNAME));
     let files = data_object(now, Kind::ConfigMap).and_then(Object::downcast::<ConfigMap>);
@@ -74,7 +74,7 @@ fn is_announced(now: &Situation<'_>, host: &str) -> bool {
         || lines.any(|it| it.split_once(' ') == Some((HOSTNAME, host)))
 }
 
-fn data_object<'a>(now: &Situation<'a>, kind: Kind) -> Option<&'a Object> {
-    let name = now.wanted.names.data();
-    now.seen.live.get(&ObjectId { kind, name })
+fn data_object<'a>(now: &GroupView<'a>, kind: Kind) -> Option<&'a Object> {
+    let name = now.desired.names.data();
+    now.observed.live.get(&ObjectId { kind, name })
 }

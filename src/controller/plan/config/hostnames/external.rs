@@ -11,18 +11,18 @@ use super::{
 };
 use crate::{
     api::{discovery::DiscoveryStatus, external::Target},
-    controller::plan::input::view::Situation,
+    controller::plan::input::view::GroupView,
 };
 
 /// The host of each pod that has one, and why the first of the others has none.
 ///
 /// A pod keeps its recorded host until its Service has a usable one, because the other servers would redirect clients to `?`.
 pub(super) fn hosts(
-    now: &Situation<'_>,
+    now: &GroupView<'_>,
     record: Option<&DiscoveryStatus>,
     pods: u16,
 ) -> (BTreeMap<String, String>, Option<Obstacle>) {
-    let (names, endpoints) = (&now.wanted.names, now.external_endpoints());
+    let (names, endpoints) = (&now.desired.names, now.external_endpoints());
     let (mut hosts, mut obstacle) = (BTreeMap::new(), None);
     let delayed = delayed(now);
     for ordinal in 0..pods {

@@ -12,7 +12,7 @@ use crate::{
     certificate,
     controller::{
         observe::PodFacts,
-        plan::{config::settings::encryption, input::view::Situation},
+        plan::{config::settings::encryption, input::view::GroupView},
     },
     kubernetes::kind::{Kind, ObjectId},
     redis_client::cluster::ClusterNode,
@@ -31,11 +31,11 @@ pub(super) fn pending(message: impl Into<String>) -> Obstacle {
 
 /// The certificate lacks a name.
 pub(super) fn of_certificate(
-    now: &Situation<'_>,
+    now: &GroupView<'_>,
     request: &Request,
     desired: &DiscoveryStatus,
 ) -> Option<Obstacle> {
-    let wish = now.wanted.config.encryption.as_ref();
+    let wish = now.desired.config.encryption.as_ref();
     let wish = wish.filter(|it| it.is_asked_for)?;
     let hosts = desired.hosts.values().chain(&desired.duke_host);
     let hosts: Vec<String> = hosts.cloned().collect();
@@ -67,8 +67,8 @@ pub(super) fn of_certificate(
 }
 
 /// A Duke would announce IP addresses while the others announce names.
-pub(super) fn of_dukes(now: &Situation<'_>) -> Option<Obstacle> {
-    let mut dukes = now.answering().filter(|_| now.wanted.shard.is_none());
+pub(super) fn of_dukes(now: &GroupView<'_>) -> Option<Obstacle> {
+    let mut dukes = now.answering().filter(|_| now.desired.shard.is_none());
     let (pod, _) = dukes.find(|(_, report)| !report.settings.contains_key(HOSTNAMES))?;
     Some(pending(format!(
         "{} runs a release without hostnames; it is replaced unless the Pipeline is paused or its spec pins that image",
@@ -79,20 +79,20 @@ pub(super) fn of_dukes(now: &Situation<'_>) -> Option<Obstacle> {
 /// A name that is not announced yet might not resolve, or a pod has not loaded its certificate.
 ///
 /// DNS caches are waited for only while clients can use IP addresses instead.
-pub(super) fn of_new_names(now: &Situation<'_>, pods: u16, is_relied_on: bool) -> Option<Obstacle> {
-    let has_clients = !now.is_fresh() && !now.seen.data.is_empty();
+pub(super) fn of_new_names(now: &GroupView<'_>, pods: u16, is_relied_on: bool) -> Option<Obstacle> {
+    let has_clients = !now.is_fresh() && !now.observed.data.is_empty();
     let mut is_recent = false;
     for ordinal in 0..pods {
         let id = ObjectId {
             kind: Kind::Service,
-            name: now.wanted.names.pod_service(ordinal),
+            name: now.desired.names.pod_service(ordinal),
         };
-        let live = now.seen.live.get(&id);
+        let live = now.observed.live.get(&id);
         let Some(live) = live.filter(|it| it.meta().deletion_timestamp.is_none()) else {
             return Some(pending(format!("waiting for {id}; see ObjectsApplied")));
         };
         let created = live.meta().creation_timestamp.as_ref();
-        is_recent |= created.is_some_and(|at| now.seen.time.duration_since(at.0) < DNS_CACHE);
+        is_recent |= created.is_some_and(|at| now.observed.time.duration_since(at.0) < DNS_CACHE);
     }
     if let Some(pod) = encryption::with_former_files(now).next() {
         return Some(pending(format!(
@@ -111,8 +111,8 @@ pub(super) fn of_new_names(now: &Situation<'_>, pods: u16, is_relied_on: bool) -
 }
 
 /// A server of a shard would reply `?` in place of an address.
-pub(super) fn to_preferring_names(now: &Situation<'_>) -> Option<Obstacle> {
-    let mut peers = now.seen.peers.shards.iter();
+pub(super) fn to_preferring_names(now: &GroupView<'_>) -> Option<Obstacle> {
+    let mut peers = now.observed.peers.shards.iter();
     if let Some(peer) = peers.find(|it| it.announce.is_none()) {
         let name = &peer.name;
         return Some(pending(format!("waiting for the hostnames of {name}")));
@@ -129,7 +129,7 @@ pub(super) fn to_preferring_names(now: &Situation<'_>) -> Option<Obstacle> {
 }
 
 /// A server of this shard may still reply with hostnames.
-pub(super) fn to_preferring_ips(now: &Situation<'_>) -> Option<Obstacle> {
+pub(super) fn to_preferring_ips(now: &GroupView<'_>) -> Option<Obstacle> {
     let mut servers = now.servers();
     let named = servers.find(|(_, it)| it.config.get(ENDPOINT_TYPE).is_some_and(|it| it != BY_IP));
     let Some((pod, _)) = named else {
@@ -142,15 +142,15 @@ pub(super) fn to_preferring_ips(now: &Situation<'_>) -> Option<Obstacle> {
 }
 
 /// Another shard whose servers reply with hostnames.
-pub(super) fn announcing_peer<'a>(now: &Situation<'a>) -> Option<&'a str> {
-    let mut peers = now.seen.peers.shards.iter();
+pub(super) fn announcing_peer<'a>(now: &GroupView<'a>) -> Option<&'a str> {
+    let mut peers = now.observed.peers.shards.iter();
     let peer = peers.find(|it| it.announce == Some(Announce::Hostname))?;
     Some(&peer.name)
 }
 
-fn of_silent_servers(now: &Situation<'_>) -> Option<Obstacle> {
+fn of_silent_servers(now: &GroupView<'_>) -> Option<Obstacle> {
     let mut silent = now
-        .seen
+        .observed
         .data
         .iter()
         .filter(|it| it.answer.given().is_none());

@@ -24,12 +24,12 @@ use crate::{
     api::{ClientAuth, ConditionStatus, ConditionType, REDIS_TLS_PORT, Reason, Verdict},
     certificate::Certificate,
     controller::{
-        memory::Memory,
         observe::{DataPod, DukePod, MainContainer, Phase, PodFacts},
         plan::{
-            input::{tls::Wish, view::Situation},
+            input::{tls::Wish, view::GroupView},
             step::{Action, DukeCommand, ServerCommand, Step},
         },
+        state::ReconcileState,
     },
     redis_client::{
         duke::DukeReport,
@@ -45,8 +45,8 @@ const OWN: &str = "tls-cert-file";
 
 /// What the Secret should say now; nothing as long as there is no certificate.
 #[must_use]
-pub fn decide(now: &Situation<'_>) -> Option<Bundle> {
-    let wish = now.wanted.config.encryption.as_ref()?;
+pub fn decide(now: &GroupView<'_>) -> Option<Bundle> {
+    let wish = now.desired.config.encryption.as_ref()?;
     let Some(present) = &wish.present else {
         return wish.first(stage(now, wish)?);
     };
@@ -66,7 +66,7 @@ pub fn decide(now: &Situation<'_>) -> Option<Bundle> {
 
 /// How far a group relies on TLS whose pods have no Secret, or have lost it. Nothing while servers run and none of them
 /// says so: those that stand go on with what they have read.
-fn stage(now: &Situation<'_>, wish: &Wish) -> Option<Encryption> {
+fn stage(now: &GroupView<'_>, wish: &Wish) -> Option<Encryption> {
     let runs = |pod: &DataPod| pod.facts.main == MainContainer::Running;
     let mut running = servers(now, wish).filter(|(pod, _)| runs(pod)).peekable();
     // Where nobody runs nobody has to be waited for.
@@ -83,7 +83,7 @@ fn stage(now: &Situation<'_>, wish: &Wish) -> Option<Encryption> {
 }
 
 /// The step after the present one.
-fn next(now: &Situation<'_>, wish: &Wish, present: &Bundle) -> Encryption {
+fn next(now: &GroupView<'_>, wish: &Wish, present: &Bundle) -> Encryption {
     if !everybody_speaks(now, wish) {
         return Encryption::Offered;
     }
@@ -101,7 +101,7 @@ fn next(now: &Situation<'_>, wish: &Wish, present: &Bundle) -> Encryption {
 }
 
 /// Whether clients are to show a certificate from now on.
-fn client_auth(now: &Situation<'_>, wish: &Wish, present: &Bundle) -> ClientAuth {
+fn client_auth(now: &GroupView<'_>, wish: &Wish, present: &Bundle) -> ClientAuth {
     if !wish.is_asked_for {
         return present.client_auth;
     }
@@ -116,7 +116,7 @@ fn client_auth(now: &Situation<'_>, wish: &Wish, present: &Bundle) -> ClientAuth
 }
 
 /// The certificate and the authorities after the present ones.
-fn rotate(now: &Situation<'_>, wish: &Wish, present: &Bundle) -> (Certificate, Vec<String>) {
+fn rotate(now: &GroupView<'_>, wish: &Wish, present: &Bundle) -> (Certificate, Vec<String>) {
     let Bundle {
         certificate,
         authorities,
@@ -152,46 +152,50 @@ fn rotate(now: &Situation<'_>, wish: &Wish, present: &Bundle) -> (Certificate, V
     (certificate, offer.authorities.clone())
 }
 
-fn serving<'a>(now: &Situation<'a>) -> impl Iterator<Item = &'a PodFacts> {
-    let (data, dukes, time) = (now.seen.data.iter(), now.seen.dukes.iter(), now.seen.time);
+fn serving<'a>(now: &GroupView<'a>) -> impl Iterator<Item = &'a PodFacts> {
+    let (data, dukes, time) = (
+        now.observed.data.iter(),
+        now.observed.dukes.iter(),
+        now.observed.time,
+    );
     let all = data
         .map(|pod| &pod.facts)
         .chain(dukes.map(|pod| &pod.facts));
     all.filter(move |facts| facts.may_serve(time))
 }
 
-fn everybody_speaks(now: &Situation<'_>, wish: &Wish) -> bool {
+fn everybody_speaks(now: &GroupView<'_>, wish: &Wish) -> bool {
     serving(now).all(|facts| wish.speaking.contains(&facts.uid))
 }
 
 /// Data pods that run and can speak TLS, with their answers.
 fn servers<'a>(
-    now: &Situation<'a>,
+    now: &GroupView<'a>,
     wish: &Wish,
 ) -> impl Iterator<Item = (&'a DataPod, Option<&'a NodeReport>)> {
-    let data = now.seen.data.iter();
+    let data = now.observed.data.iter();
     data.filter(|pod| pod.facts.is_running() && wish.speaking.contains(&pod.facts.uid))
         .map(|pod| (pod, pod.answer.given()))
 }
 
 /// The same of Dukes.
 fn dukes<'a>(
-    now: &Situation<'a>,
+    now: &GroupView<'a>,
     wish: &Wish,
 ) -> impl Iterator<Item = (&'a DukePod, Option<&'a DukeReport>)> {
-    let dukes = now.seen.dukes.iter();
+    let dukes = now.observed.dukes.iter();
     dukes
         .filter(|pod| pod.facts.is_running() && wish.speaking.contains(&pod.facts.uid))
         .map(|pod| (pod, pod.answer.given()))
 }
 
-fn does_anybody_answer(now: &Situation<'_>, wish: &Wish) -> bool {
+fn does_anybody_answer(now: &GroupView<'_>, wish: &Wish) -> bool {
     servers(now, wish).any(|(_, report)| report.is_some())
         || dukes(now, wish).any(|(_, report)| report.is_some())
 }
 
 /// The pods to wait for that have not read the certificate, and the authorities that come with it, or do not say.
-fn behind<'a>(now: &Situation<'a>, wish: &Wish, present: &Bundle) -> Vec<&'a str> {
+fn behind<'a>(now: &GroupView<'a>, wish: &Wish, present: &Bundle) -> Vec<&'a str> {
     let servers = servers(now, wish).filter(|(_, report)| report.is_none());
     let dukes = dukes(now, wish).filter(|(_, report)| report.is_none());
     let silent = servers
@@ -207,7 +211,7 @@ fn behind<'a>(now: &Situation<'a>, wish: &Wish, present: &Bundle) -> Vec<&'a str
 
 /// While the certificate is being changed, the data pods that have a node and do not run yet: their servers start with the files
 /// that they were given before their image was there.
-fn starting<'a>(now: &Situation<'a>, wish: &Wish, present: &Bundle) -> Vec<&'a PodFacts> {
+fn starting<'a>(now: &GroupView<'a>, wish: &Wish, present: &Bundle) -> Vec<&'a PodFacts> {
     let is_changed = wish.offer.as_ref().is_ok_and(|offer| {
         offer.certificate != present.certificate || offer.authorities != present.authorities
     });
@@ -215,13 +219,13 @@ fn starting<'a>(now: &Situation<'a>, wish: &Wish, present: &Bundle) -> Vec<&'a P
         let has_files = facts.node.is_some() && wish.speaking.contains(&facts.uid);
         is_changed && has_files && facts.phase == Phase::Pending && !facts.terminating
     };
-    let all = now.seen.data.iter().map(|pod| &pod.facts);
+    let all = now.observed.data.iter().map(|pod| &pod.facts);
     all.filter(is_starting).collect()
 }
 
 /// The pods that answer, and have read another certificate or other authorities.
 fn with_another_certificate<'a>(
-    now: &Situation<'a>,
+    now: &GroupView<'a>,
     wish: &Wish,
     present: &Bundle,
 ) -> Vec<&'a str> {
@@ -238,11 +242,11 @@ fn with_another_certificate<'a>(
 }
 
 /// The pods that ask clients for certificates otherwise than the Secret says. Older Dukes do not tell.
-fn unaware<'a>(now: &Situation<'a>, wish: &Wish, present: &Bundle) -> Vec<&'a str> {
+fn unaware<'a>(now: &GroupView<'a>, wish: &Wish, present: &Bundle) -> Vec<&'a str> {
     let switches = present.switches();
-    let wanted = switches.iter().find(|(name, _)| *name == ASKS);
+    let desired = switches.iter().find(|(name, _)| *name == ASKS);
     let differs = |told: Option<&String>| {
-        told.is_some_and(|told| !told.is_empty() && wanted.is_some_and(|(_, value)| value != told))
+        told.is_some_and(|told| !told.is_empty() && desired.is_some_and(|(_, value)| value != told))
     };
     let servers =
         servers(now, wish).filter_map(|(pod, report)| Some((&pod.facts, &report?.config)));
@@ -254,8 +258,8 @@ fn unaware<'a>(now: &Situation<'a>, wish: &Wish, present: &Bundle) -> Vec<&'a st
 }
 
 /// The names of the pods that say that they have yet to read the Secret.
-pub fn with_former_files<'a>(now: &Situation<'a>) -> impl Iterator<Item = &'a str> {
-    let wish = now.wanted.config.encryption.as_ref();
+pub fn with_former_files<'a>(now: &GroupView<'a>) -> impl Iterator<Item = &'a str> {
+    let wish = now.desired.config.encryption.as_ref();
     let found = wish.and_then(|wish| {
         let present = wish.present.as_ref()?;
         let told = with_another_certificate(now, wish, present);
@@ -264,12 +268,12 @@ pub fn with_former_files<'a>(now: &Situation<'a>) -> impl Iterator<Item = &'a st
     found.into_iter().flatten().flatten()
 }
 
-fn have_read(now: &Situation<'_>, wish: &Wish, present: &Bundle) -> bool {
+fn have_read(now: &GroupView<'_>, wish: &Wish, present: &Bundle) -> bool {
     behind(now, wish, present).is_empty()
 }
 
 /// Whether all servers and Dukes are as they should be at this step.
-fn is_in_force(now: &Situation<'_>, wish: &Wish, step: Encryption) -> bool {
+fn is_in_force(now: &GroupView<'_>, wish: &Wish, step: Encryption) -> bool {
     let Some(present) = &wish.present else {
         return false;
     };
@@ -311,8 +315,8 @@ fn relies_on(report: &DukeReport) -> Option<&str> {
 }
 
 /// The directives that need no files and have another value at a server.
-fn differing(report: &NodeReport, wanted: &Bundle) -> Vec<(String, String)> {
-    let switches = wanted.switches().into_iter();
+fn differing(report: &NodeReport, desired: &Bundle) -> Vec<(String, String)> {
+    let switches = desired.switches().into_iter();
     let switches = switches.filter(|(name, value)| report.config.get(*name) != Some(value));
     switches
         .map(|(name, value)| (name.to_owned(), value))
@@ -321,35 +325,35 @@ fn differing(report: &NodeReport, wanted: &Bundle) -> Vec<(String, String)> {
 
 /// Brings running servers to what the Secret says, and to the next step; then the Dukes.
 #[must_use]
-pub fn steps(now: &Situation<'_>, memory: &Memory) -> Vec<Step> {
-    let Some(wish) = &now.wanted.config.encryption else {
+pub fn steps(now: &GroupView<'_>, state: &ReconcileState) -> Vec<Step> {
+    let Some(wish) = &now.desired.config.encryption else {
         return Vec::new();
     };
     let Some(present) = &wish.present else {
         return Vec::new();
     };
-    let wanted = Bundle {
+    let desired = Bundle {
         client_auth: client_auth(now, wish, present),
         ..at(present, next(now, wish, present))
     };
     let mut steps = Vec::new();
     let mut are_ready = true;
     for (pod, report) in servers(now, wish) {
-        let (Some(report), Some(node)) = (report, pod.address()) else {
+        let (Some(report), Some(server)) = (report, pod.address()) else {
             are_ready = false;
             continue;
         };
         let mut tell = |directives: Vec<(String, String)>, what: &str| {
-            let action = Action::Server(node, ServerCommand::SetTls { directives });
+            let action = Action::Server(server, ServerCommand::SetTls { directives });
             steps.push(Step::new(action, format!("{} has {what}", pod.facts.name)));
         };
         let files = present.files();
         let has_files = files
             .iter()
             .all(|(name, path)| report.config.get(*name) == Some(path));
-        let switches = differing(report, &wanted);
+        let switches = differing(report, &desired);
         are_ready &= switches.is_empty();
-        if !memory.outcomes.may_tell_of_tls(node, now.seen.at) {
+        if !state.outcomes.may_tell_of_tls(server, now.observed.at) {
             continue;
         }
         if !has_files {
@@ -361,11 +365,11 @@ pub fn steps(now: &Situation<'_>, memory: &Memory) -> Vec<Step> {
         }
     }
     // An agent speaks plaintext as soon as its server does, so the Dukes have to admit that without waiting for the other servers.
-    let admits_agents = !are_ready && wanted.encryption == Encryption::Offered;
+    let admits_agents = !are_ready && desired.encryption == Encryption::Offered;
     let value = if admits_agents {
         Encryption::Links.as_str()
     } else {
-        wanted.encryption.as_str()
+        desired.encryption.as_str()
     };
     let is_due = |known: &str| {
         (are_ready && known != value) || (admits_agents && known == Encryption::Required.as_str())
@@ -389,15 +393,15 @@ pub fn steps(now: &Situation<'_>, memory: &Memory) -> Vec<Step> {
 
 /// The verdict on how a group is encrypted; none for one that is not to be.
 #[must_use]
-pub fn verdict(now: &Situation<'_>) -> Option<Verdict> {
-    let wish = now.wanted.config.encryption.as_ref()?;
+pub fn verdict(now: &GroupView<'_>) -> Option<Verdict> {
+    let wish = now.desired.config.encryption.as_ref()?;
     let (truth, reason, message) = if wish.is_asked_for {
         judge(now, wish)
     } else if wish.present.is_none() && wish.offer.is_err() {
         let message = format!(
             "Secret/{} is missing, and the operator needs it to disable TLS; restore it, or set \
              spec.tls again",
-            now.wanted.names.tls_secret()
+            now.desired.names.tls_secret()
         );
         (ConditionStatus::False, Reason::CertificateUnusable, message)
     } else {
@@ -412,7 +416,7 @@ pub fn verdict(now: &Situation<'_>) -> Option<Verdict> {
     })
 }
 
-fn judge(now: &Situation<'_>, wish: &Wish) -> (ConditionStatus, Reason, String) {
+fn judge(now: &GroupView<'_>, wish: &Wish) -> (ConditionStatus, Reason, String) {
     let no = |reason, message| (ConditionStatus::False, reason, message);
     let offer = match &wish.offer {
         Ok(offer) => offer,
@@ -434,7 +438,7 @@ fn judge(now: &Situation<'_>, wish: &Wish) -> (ConditionStatus, Reason, String) 
             None => format!(
                 "Secret/{} is missing, and the operator cannot connect to any server with the new \
                  certificate; restore the Secret or its CA",
-                now.wanted.names.tls_secret()
+                now.desired.names.tls_secret()
             ),
         };
         return no(Reason::NotYet, message);
@@ -459,7 +463,7 @@ fn judge(now: &Situation<'_>, wish: &Wish) -> (ConditionStatus, Reason, String) 
 }
 
 /// What has yet to happen until the group is encrypted as wanted, as a sentence.
-fn under_way(now: &Situation<'_>, wish: &Wish, present: &Bundle) -> Option<String> {
+fn under_way(now: &GroupView<'_>, wish: &Wish, present: &Bundle) -> Option<String> {
     if !everybody_speaks(now, wish) {
         return Some("the operator is replacing pods that have no certificate".to_owned());
     }

@@ -61,10 +61,10 @@ impl Budget {
             return most;
         }
         let needed = round_up(self.write_rate.saturating_mul(BUFFER_SECONDS));
-        let wanted = needed.max(least).min(most);
+        let desired = needed.max(least).min(most);
         // Data that hovers around a step must not change the status again and again.
-        if wanted > before + before / 2 {
-            wanted
+        if desired > before + before / 2 {
+            desired
         } else {
             before.min(most)
         }

@@ -7,7 +7,7 @@ use super::{add, is_new_or_marked, without_class};
 use crate::controller::plan::input::{
     Requirements,
     sizing::{BUFFERS, CLIENTS, MIB, Request, TRACKED_KEYS, VALUE_SIZE},
-    view::Situation,
+    view::GroupView,
 };
 
 /// Marks the configuration of a group that gets these limits. Applications of an older group may rely on larger buffers, so
@@ -38,13 +38,13 @@ pub(super) struct ClientLimits {
 impl ClientLimits {
     /// `usable` is the memory available to the server. `is_unlimited` says that the running pods have no limit.
     pub(super) fn of(
-        now: &Situation<'_>,
+        now: &GroupView<'_>,
         request: &Request,
         usable: Option<u64>,
         is_unlimited: bool,
     ) -> Self {
         let was_limited = now
-            .seen
+            .observed
             .status
             .memory
             .is_some_and(|it| it.clients_bytes.is_some());
@@ -82,20 +82,20 @@ impl ClientLimits {
     }
 
     /// Adds the limits to the configuration file and to the directives for running servers.
-    pub(super) fn apply(&self, wanted: &mut Requirements) {
+    pub(super) fn apply(&self, desired: &mut Requirements) {
         if self.is_marked {
-            wanted.config.file.text.push_str(MARKER);
+            desired.config.file.text.push_str(MARKER);
         }
         let total = self.total.map(|size| (CLIENTS, size));
         for (name, value) in total.iter().chain(&self.others) {
-            add(wanted, name, &value.to_string());
+            add(desired, name, &value.to_string());
         }
         if let Some(size) = self.reply {
-            let others = without_class(wanted, |class| class == "normal");
+            let others = without_class(desired, |class| class == "normal");
             let normal = format!("normal {size} 0 0");
-            add(wanted, BUFFERS, &normal);
+            add(desired, BUFFERS, &normal);
             if let Some(others) = others.filter(|it| !it.is_empty()) {
-                wanted
+                desired
                     .config
                     .live
                     .insert(BUFFERS.to_owned(), format!("{normal} {others}"));

@@ -6,7 +6,7 @@
 
 use duke_core::settings::{CONFIRMATIONS, WITNESSES};
 
-use super::Situation;
+use super::GroupView;
 use crate::{
     api::{
         Durability,
@@ -16,33 +16,34 @@ use crate::{
     redis_client::duke::DukeReport,
 };
 
-impl<'a> Situation<'a> {
+impl<'a> GroupView<'a> {
     pub(crate) fn is_synchronous(&self) -> bool {
-        self.wanted.master.durability == Durability::Synchronous
+        self.desired.master.durability == Durability::Synchronous
     }
 
     pub(crate) fn gate_of(&self, pod: &DataPod) -> Option<&'a GateReport> {
-        self.seen.gates.get(&pod.facts.uid)?.given()
+        self.observed.gates.get(&pod.facts.uid)?.given()
     }
 
     /// The mode in the live ConfigMap.
     pub(crate) fn gate_mode(&self) -> Option<Mode> {
-        Some(self.seen.gate_file(&self.wanted.names)?.mode)
+        Some(self.observed.gate_file(&self.desired.names)?.mode)
     }
 
     /// The number of pods that the counts are for: the members, and the next one once those have all synced.
     pub(crate) fn counted_pods(&self) -> usize {
-        let recorded = self.seen.status.data_nodes.len();
+        let recorded = self.observed.status.data_nodes.len();
         if recorded == 0 {
-            return self.wanted.data.into();
+            return self.desired.data.into();
         }
         let members = self.member_count();
         let is_waiting = |pod: &DataPod| {
-            let runs = pod.ordinal < self.wanted.data && pod.answer.given().is_some();
+            let runs = pod.ordinal < self.desired.data && pod.answer.given().is_some();
             runs && pod.facts.is_living() && !self.is_member(pod)
         };
-        let grows =
-            members == recorded && self.master_answers() && self.seen.data.iter().any(is_waiting);
+        let grows = members == recorded
+            && self.master_answers()
+            && self.observed.data.iter().any(is_waiting);
         // A higher count must not stop a master that answers now, for as long as the new pod syncs.
         let would_stall =
             (confirmations(members)..confirmations(members + 1)).contains(&self.confirming());
@@ -68,7 +69,7 @@ impl<'a> Situation<'a> {
         let is_closed = self.master_answers()
             && self.gate_mode() != Some(Mode::Exclusive)
             && self.master_confirmations().is_none();
-        if !holds || is_closed || self.seen.status.data_nodes.is_empty() {
+        if !holds || is_closed || self.observed.status.data_nodes.is_empty() {
             return candidates;
         }
         // This pass may lower the counts in use.
@@ -113,11 +114,11 @@ impl<'a> Situation<'a> {
     /// The pods in the status, and those that are listed and have yet to sync.
     fn member_count(&self) -> usize {
         let syncing = self
-            .seen
+            .observed
             .data
             .iter()
             .filter(|pod| self.is_listed(pod) && !self.is_recorded(pod));
-        self.seen.status.data_nodes.len() + syncing.count()
+        self.observed.status.data_nodes.len() + syncing.count()
     }
 
     fn is_member(&self, pod: &DataPod) -> bool {
@@ -125,15 +126,15 @@ impl<'a> Situation<'a> {
     }
 
     fn is_recorded(&self, pod: &DataPod) -> bool {
-        self.seen
+        self.observed
             .status
             .data_nodes
             .iter()
-            .any(|node| node.pod == pod.facts.name)
+            .any(|server| server.pod == pod.facts.name)
     }
 
     fn is_listed(&self, pod: &DataPod) -> bool {
         let mut listed = self.answering().flat_map(|(_, duke)| &duke.nodes);
-        listed.any(|node| Some(node.address) == pod.address())
+        listed.any(|server| Some(server.address) == pod.address())
     }
 }

@@ -1,18 +1,18 @@
 //! Who is master in a group that has one server and no Duke: the server's own word counts, in the recorded epoch. Pure.
 
-use super::{AgreedMaster, Situation, pod_of, positive};
+use super::{AgreedMaster, GroupView, pod_of, positive};
 use crate::{redis_client::node::Role, render::one_pod::Stage};
 
-impl Situation<'_> {
+impl GroupView<'_> {
     /// Whether no second server exists or can start.
     pub(in crate::controller::plan) fn has_one_server(&self) -> bool {
-        let mut pods = self.seen.data.iter();
+        let mut pods = self.observed.data.iter();
         self.live_data() <= Some(1) && pods.all(|pod| pod.ordinal == 0)
     }
 
     /// Whether Services lead Sentinel clients to the agent.
     pub(in crate::controller::plan) fn is_agent_in_use(&self) -> bool {
-        self.seen.one_pod_stage(&self.wanted.names) == Some(Stage::InUse)
+        self.observed.one_pod_stage(&self.desired.names) == Some(Stage::InUse)
     }
 
     /// Whether the group has one server and no Duke that manages it. `agreed` then comes from that server and the status.
@@ -21,9 +21,9 @@ impl Situation<'_> {
     }
 
     fn may_lack_dukes(&self) -> bool {
-        let (wanted, seen) = (self.wanted, self.seen);
+        let (desired, observed) = (self.desired, self.observed);
         let is_one_pod =
-            wanted.pods.one_pod.is_some() || seen.one_pod_stage(&wanted.names).is_some();
+            desired.pods.one_pod.is_some() || observed.one_pod_stage(&desired.names).is_some();
         is_one_pod && !self.is_following() && self.stage().is_none() && self.has_one_server()
     }
 
@@ -32,8 +32,8 @@ impl Situation<'_> {
         if !self.may_lack_dukes() {
             return None;
         }
-        let seen = self.seen;
-        let serving = seen.first_pod().and_then(|pod| {
+        let observed = self.observed;
+        let serving = observed.first_pod().and_then(|pod| {
             let report = pod.answer.given()?;
             pod.address().filter(|_| report.role == Role::Master)
         });
@@ -42,7 +42,7 @@ impl Situation<'_> {
         if self.size > 0 && self.remembering().next().is_some() && is_known {
             return None;
         }
-        let status = &seen.status;
+        let status = &observed.status;
         let agreed = status.last_master.as_ref().and_then(|last| {
             Some(AgreedMaster {
                 address: serving.or_else(|| last.address.parse().ok())?,
@@ -53,7 +53,7 @@ impl Situation<'_> {
         Some(Self {
             size: 0,
             agreed,
-            master: agreed.and_then(|it| pod_of(seen, it)),
+            master: agreed.and_then(|it| pod_of(observed, it)),
             ..self.clone()
         })
     }

@@ -16,7 +16,7 @@ use crate::{
     controller::{
         observe::{DataPod, LineageEnd},
         plan::{
-            input::view::Situation,
+            input::view::GroupView,
             master::seeding::Seeding,
             step::{Action, ApiRequest},
         },
@@ -30,12 +30,12 @@ const STOP_MAX: SignedDuration = SignedDuration::from_secs(30);
 const WHOLE: u64 = u64::MAX;
 
 /// Adds the data's replication IDs to the status that the group's first bootstrap writes.
-pub(super) fn record(now: &Situation<'_>, mut seeding: Seeding) -> Seeding {
-    let request = &now.wanted.master.follow;
+pub(super) fn record(now: &GroupView<'_>, mut seeding: Seeding) -> Seeding {
+    let request = &now.desired.master.follow;
     let (Some(link), Seeding::Steps(steps)) = (&request.backup, &mut seeding) else {
         return seeding;
     };
-    let is_new = request.origin.is_none() && now.seen.status.last_master.is_none();
+    let is_new = request.origin.is_none() && now.observed.status.last_master.is_none();
     for step in steps {
         let Action::Api(ApiRequest::RecordSeed { status, .. }) = &mut step.action else {
             continue;
@@ -55,17 +55,17 @@ pub(super) fn record(now: &Situation<'_>, mut seeding: Seeding) -> Seeding {
 }
 
 /// The same record for a group that needs no bootstrap, because the master of a deleted Pipeline still runs.
-pub(super) fn of_adopted_master(now: &Situation<'_>) -> Option<FollowStatus> {
-    let request = &now.wanted.master.follow;
-    let is_adopted = now.seen.is_before_first_master() && now.master_answers();
+pub(super) fn of_adopted_master(now: &GroupView<'_>) -> Option<FollowStatus> {
+    let request = &now.desired.master.follow;
+    let is_adopted = now.observed.is_before_first_master() && now.master_answers();
     let is_due = is_adopted && request.backup.is_some() && request.origin.is_none();
     is_due.then(|| retained(now)).flatten()
 }
 
 /// The record of a group without `restoreWhenEmpty`. It has the age of the volumes, so that copies of them do not inherit.
-fn retained(now: &Situation<'_>) -> Option<FollowStatus> {
+fn retained(now: &GroupView<'_>) -> Option<FollowStatus> {
     let created = |(pod, _): (&DataPod, &NodeReport)| {
-        let claim = now.seen.claims.get(&pod.ordinal);
+        let claim = now.observed.claims.get(&pod.ordinal);
         let claim = claim.filter(|it| pod.facts.claim.as_ref() == Some(&it.name));
         claim.and_then(|it| it.volume.created).or(pod.facts.created)
     };
@@ -82,7 +82,7 @@ fn retained(now: &Situation<'_>) -> Option<FollowStatus> {
 
 /// The servers with keys. If there are none, those that have loaded an empty RDB file or AOF, and an adopted master.
 fn holders<'a>(
-    now: &Situation<'a>,
+    now: &GroupView<'a>,
 ) -> impl Iterator<Item = (&'a DataPod, &'a NodeReport)> + use<'a> {
     let is_empty = now.servers().all(|(_, it)| it.keys == 0);
     now.servers().filter(move |(pod, it)| {
@@ -93,18 +93,18 @@ fn holders<'a>(
 }
 
 /// An archiver that would follow the new master without comparing its data. A user's selection of a pod is never delayed.
-fn former_archiver<'a>(now: &Situation<'a>) -> Option<&'a str> {
-    let seen = now.seen;
-    let mut conditions = seen.status.conditions.iter();
+fn former_archiver<'a>(now: &GroupView<'a>) -> Option<&'a str> {
+    let observed = now.observed;
+    let mut conditions = observed.status.conditions.iter();
     let skipped = conditions.find(|it| it.type_ == ConditionType::Restored.as_str())?;
-    let may_wait = seen.time.duration_since(skipped.last_transition_time.0) < STOP_MAX;
-    let mut movers = seen.movers.iter();
+    let may_wait = observed.time.duration_since(skipped.last_transition_time.0) < STOP_MAX;
+    let mut movers = observed.movers.iter();
     let pod = movers.find(|it| it.task == Task::Archive && !it.facts.is_over())?;
-    (may_wait && seen.order.is_none()).then_some(pod.facts.name.as_str())
+    (may_wait && observed.order.is_none()).then_some(pod.facts.name.as_str())
 }
 
 /// The data of all servers together, in the form of [`pipeline_mover_api::backup::Options::kept_data`].
-fn describe(now: &Situation<'_>) -> Option<String> {
+fn describe(now: &GroupView<'_>) -> Option<String> {
     let mut all = BTreeMap::new();
     for (id, offset) in holders(now).flat_map(|(pod, it)| positions(pod, it)) {
         let known = all.entry(id).or_insert(offset);

@@ -16,7 +16,7 @@ use crate::{
         mover::Task,
     },
     controller::plan::{
-        input::view::Situation,
+        input::view::GroupView,
         master::seeding::Seeding,
         step::{Action, ApiRequest},
     },
@@ -24,8 +24,8 @@ use crate::{
 };
 
 /// The progress with which a group begins to restore itself, in place of a bootstrap from empty servers.
-pub(super) fn recovery(now: &Situation<'_>, seeding: &Seeding) -> Option<FollowStatus> {
-    let request = &now.wanted.master.follow;
+pub(super) fn recovery(now: &GroupView<'_>, seeding: &Seeding) -> Option<FollowStatus> {
+    let request = &now.desired.master.follow;
     let link = request
         .backup
         .as_ref()
@@ -36,7 +36,7 @@ pub(super) fn recovery(now: &Situation<'_>, seeding: &Seeding) -> Option<FollowS
     let begins = steps
         .iter()
         .any(|step| matches!(step.action, Action::Api(ApiRequest::RecordSeed { .. })));
-    let status = &now.seen.status;
+    let status = &now.observed.status;
     // The data for which the restore was skipped can belong to pods of a former Pipeline, and go with them.
     let was_skipped = status
         .restore
@@ -46,7 +46,11 @@ pub(super) fn recovery(now: &Situation<'_>, seeding: &Seeding) -> Option<FollowS
         Some(_) => now.stage().is_none(),
         None => request.origin.is_none() && (status.last_master.is_some() || was_skipped),
     };
-    let mut reports = now.seen.data.iter().filter_map(|pod| pod.answer.given());
+    let mut reports = now
+        .observed
+        .data
+        .iter()
+        .filter_map(|pod| pod.answer.given());
     let is_empty = reports.all(|it| it.keys == 0 && it.role != Role::Master);
     (begins && is_due && is_empty).then(|| FollowStatus {
         stage: FollowStage::Demoting,
@@ -56,8 +60,8 @@ pub(super) fn recovery(now: &Situation<'_>, seeding: &Seeding) -> Option<FollowS
 }
 
 /// Records what the restore pod found in the store. `None` if the servers are to copy from that pod.
-pub(super) fn settle(now: &Situation<'_>, progress: &mut FollowStatus) -> Option<Finding> {
-    let request = &now.wanted.master.follow;
+pub(super) fn settle(now: &GroupView<'_>, progress: &mut FollowStatus) -> Option<Finding> {
+    let request = &now.desired.master.follow;
     let Some((purpose, link)) = request.own_store.zip(request.backup.as_ref()) else {
         progress.backup_store.take_if(|it| it.is_source);
         return None;
@@ -139,11 +143,11 @@ fn checked(store: &str, latest: Option<Timestamp>) -> (FollowStatus, Finding) {
 
 /// Why `spec.bootstrap` must not run: the group has backed up a newer state.
 pub(super) fn hold(
-    now: &Situation<'_>,
+    now: &GroupView<'_>,
     origin: &Origin,
     progress: &FollowStatus,
 ) -> Option<Finding> {
-    let request = &now.wanted.master.follow;
+    let request = &now.desired.master.follow;
     let (Origin::Restore(store, _), Some(link), None) =
         (origin, &request.backup, request.own_store)
     else {
@@ -174,9 +178,9 @@ fn as_source(link: &BackupLink) -> BackupStoreStatus {
 }
 
 /// The store's newest state, unless it is that of a Pipeline with another namespace or name.
-fn own_latest(now: &Situation<'_>, link: &BackupLink, coverage: &Coverage) -> Option<Timestamp> {
+fn own_latest(now: &GroupView<'_>, link: &BackupLink, coverage: &Coverage) -> Option<Timestamp> {
     let owner = coverage.owner.as_ref();
     let is_own = owner
-        .is_none_or(|it| it.namespace == link.namespace && it.name == now.wanted.names.pipeline());
+        .is_none_or(|it| it.namespace == link.namespace && it.name == now.desired.names.pipeline());
     coverage.latest.filter(|_| is_own)
 }

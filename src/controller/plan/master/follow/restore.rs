@@ -11,15 +11,15 @@ use crate::{
     },
     controller::plan::{
         config::sizing::mebibytes,
-        input::{remedy, view::Situation},
+        input::{remedy, view::GroupView},
         master::seeding::promotion::has_reached,
     },
     kubernetes::kind::{Kind, Object, ObjectId},
 };
 
-pub(super) fn read(now: &Situation<'_>, store: &StoreSpec, progress: &mut FollowStatus) -> Source {
+pub(super) fn read(now: &GroupView<'_>, store: &StoreSpec, progress: &mut FollowStatus) -> Source {
     let is_held = now
-        .wanted
+        .desired
         .shard
         .as_ref()
         .is_some_and(|it| it.backups.hold_promotion);
@@ -68,8 +68,8 @@ pub(super) fn read(now: &Situation<'_>, store: &StoreSpec, progress: &mut Follow
 }
 
 /// The slots of each shard at the target, once the restore pod of shard 0 has read them.
-pub(crate) fn slot_map(now: &Situation<'_>) -> Vec<Slots> {
-    let Some(Origin::Restore(store, _)) = now.wanted.master.follow.origin.as_deref() else {
+pub(crate) fn slot_map(now: &GroupView<'_>) -> Vec<Slots> {
+    let Some(Origin::Restore(store, _)) = now.desired.master.follow.origin.as_deref() else {
         return Vec::new();
     };
     let found = report(now, &store.location()).map(|it| it.coverage.slot_map);
@@ -78,8 +78,8 @@ pub(crate) fn slot_map(now: &Situation<'_>) -> Vec<Slots> {
 }
 
 /// The size of the RDB file that the servers are copying from a store.
-pub(crate) fn backup_bytes(now: &Situation<'_>) -> Option<u64> {
-    let Some(Origin::Restore(store, _)) = now.wanted.master.follow.origin.as_deref() else {
+pub(crate) fn backup_bytes(now: &GroupView<'_>) -> Option<u64> {
+    let Some(Origin::Restore(store, _)) = now.desired.master.follow.origin.as_deref() else {
         return None;
     };
     let backup = report(now, &store.location())?.backup?;
@@ -87,45 +87,49 @@ pub(crate) fn backup_bytes(now: &Situation<'_>) -> Option<u64> {
 }
 
 /// The status of the restore pod, once that has found the data that the servers are to copy.
-pub(crate) fn target(now: &Situation<'_>) -> Option<Status> {
-    let Some(Origin::Restore(store, _)) = now.wanted.master.follow.origin.as_deref() else {
+pub(crate) fn target(now: &GroupView<'_>) -> Option<Status> {
+    let Some(Origin::Restore(store, _)) = now.desired.master.follow.origin.as_deref() else {
         return None;
     };
-    let is_copied = now.wanted.master.follow.own_store != Some(OwnStore::Check);
+    let is_copied = now.desired.master.follow.own_store != Some(OwnStore::Check);
     report(now, &store.location()).filter(|it| it.serving && is_copied)
 }
 
 /// The status of the restore pod, if that reads the store at `location` as the spec asks.
-pub(super) fn report(now: &Situation<'_>, location: &str) -> Option<Status> {
-    let pod = now.seen.mover(Task::Restore)?;
+pub(super) fn report(now: &GroupView<'_>, location: &str) -> Option<Status> {
+    let pod = now.observed.mover(Task::Restore)?;
     let is_current = is_rolled_out(now) && pod.store.as_deref().is_none_or(|it| it == location);
     pod.status().filter(|_| is_current)
 }
 
 /// A server that the kernel kills while it loads never gets to report its memory use.
-fn oom_kill(now: &Situation<'_>) -> Option<Finding> {
-    let loading = now.seen.data.iter().filter(|pod| !now.says_in_sync(pod));
+fn oom_kill(now: &GroupView<'_>) -> Option<Finding> {
+    let loading = now
+        .observed
+        .data
+        .iter()
+        .filter(|pod| !now.says_in_sync(pod));
     let pod = loading
         .map(|pod| &pod.facts)
         .find(|it| it.oom_killed_at.is_some() && !it.terminating)?;
     let message = format!(
         "{} was OOM-killed while it loaded the data; {}",
         pod.name,
-        remedy::more_memory(now.wanted)
+        remedy::more_memory(now.desired)
     );
     Some((Reason::MemoryLimitTooLow, message))
 }
 
 /// Whether the mover's pod runs the current spec. An older pod would restore another target.
-fn is_rolled_out(now: &Situation<'_>) -> bool {
+fn is_rolled_out(now: &GroupView<'_>) -> bool {
     let id = ObjectId {
         kind: Kind::Deployment,
-        name: Task::Restore.name(&now.wanted.names),
+        name: Task::Restore.name(&now.desired.names),
     };
-    let Some(live) = now.seen.live.get(&id).and_then(Object::as_deployment) else {
+    let Some(live) = now.observed.live.get(&id).and_then(Object::as_deployment) else {
         return false;
     };
-    now.seen.status.observed_generation == now.seen.spec_generation
+    now.observed.status.observed_generation == now.observed.spec_generation
         && live.status.as_ref().is_some_and(|it| {
             it.observed_generation >= live.metadata.generation && it.updated_replicas == it.replicas
         })

@@ -17,12 +17,12 @@ use crate::{
         FollowStatus, Promote, Reason, ShardSpec, Slots, follow::AWAITS_FENCE, mover::Task,
         shard::SHARDS_MAX,
     },
-    controller::plan::input::view::Situation,
+    controller::plan::input::view::GroupView,
 };
 
-pub(super) fn read(now: &Situation<'_>, promote: Promote, progress: &mut FollowStatus) -> Source {
+pub(super) fn read(now: &GroupView<'_>, promote: Promote, progress: &mut FollowStatus) -> Source {
     let mut source = standby::read(now, promote, progress);
-    let Some(shard) = &now.wanted.shard else {
+    let Some(shard) = &now.desired.shard else {
         return source;
     };
     progress.position = None;
@@ -57,7 +57,7 @@ pub(super) fn read(now: &Situation<'_>, promote: Promote, progress: &mut FollowS
     source
 }
 
-fn problem(now: &Situation<'_>) -> Option<link::Problem> {
+fn problem(now: &GroupView<'_>) -> Option<link::Problem> {
     now.mover_status::<Status>(Task::Link)?.problem
 }
 
@@ -84,8 +84,8 @@ fn survey(source: Source, report: &Report) -> Source {
 }
 
 /// The slots of each master of the source, once the link of shard 0 has read them.
-pub(crate) fn slot_map(now: &Situation<'_>) -> Vec<Slots> {
-    let shard = now.wanted.shard.as_ref().filter(|it| it.surveys_source);
+pub(crate) fn slot_map(now: &GroupView<'_>) -> Vec<Slots> {
+    let shard = now.desired.shard.as_ref().filter(|it| it.surveys_source);
     let report = shard.and_then(|_| now.mover_status::<Report>(Task::Link));
     let map = report.map(|it| it.slot_map).unwrap_or_default();
     let parsed: Option<Vec<Slots>> = map.iter().map(|it| it.parse().ok()).collect();

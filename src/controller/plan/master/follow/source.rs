@@ -8,7 +8,7 @@ use crate::{
         config::sizing::mebibytes,
         input::{
             remedy,
-            view::{Situation, majority},
+            view::{GroupView, majority},
         },
     },
 };
@@ -47,15 +47,15 @@ impl Source {
 }
 
 /// Whether enough Dukes run for a promotion.
-pub(super) fn has_dukes(now: &Situation<'_>) -> bool {
+pub(super) fn has_dukes(now: &GroupView<'_>) -> bool {
     let dukes = now.answering().filter(|(pod, _)| !pod.facts.terminating);
-    dukes.count() >= majority(now.wanted.dukes)
+    dukes.count() >= majority(now.desired.dukes)
 }
 
 /// Why a mover has not reported.
-pub(super) fn silent_mover(now: &Situation<'_>, task: Task) -> Finding {
-    let names = &now.wanted.names;
-    match now.seen.mover_trouble(task, names) {
+pub(super) fn silent_mover(now: &GroupView<'_>, task: Task) -> Finding {
+    let names = &now.desired.names;
+    match now.observed.mover_trouble(task, names) {
         Some(trouble) => (Reason::PodsStuck, trouble),
         None => (
             Reason::Syncing,
@@ -65,7 +65,7 @@ pub(super) fn silent_mover(now: &Situation<'_>, task: Task) -> Finding {
 }
 
 /// A server that failed to apply the stream.
-pub(super) fn replay_error(now: &Situation<'_>) -> Option<Finding> {
+pub(super) fn replay_error(now: &GroupView<'_>) -> Option<Finding> {
     let (pod, _) = now
         .servers()
         .find(|(_, it)| it.usage.replication_errors > 0)?;
@@ -78,7 +78,7 @@ pub(super) fn replay_error(now: &Situation<'_>) -> Option<Finding> {
 }
 
 /// A server that would evict keys or reject writes as master. Replicas ignore `maxmemory`.
-pub(super) fn excess_data(now: &Situation<'_>) -> Option<Finding> {
+pub(super) fn excess_data(now: &GroupView<'_>) -> Option<Finding> {
     let (_, report) = now.servers().find(|(_, it)| {
         // A full cache hovers around its limit.
         let limit = it.usage.max_memory;
@@ -87,7 +87,7 @@ pub(super) fn excess_data(now: &Situation<'_>) -> Option<Finding> {
     let message = format!(
         "the data exceeds maxmemory ({}); {}",
         mebibytes(report.usage.max_memory),
-        remedy::more_max_memory(now.wanted)
+        remedy::more_max_memory(now.desired)
     );
     Some((Reason::MemoryLimitTooLow, message))
 }

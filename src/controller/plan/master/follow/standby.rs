@@ -15,7 +15,7 @@ use crate::{
         label,
         mover::Task,
     },
-    controller::plan::{input::view::Situation, master::seeding::promotion::has_reached},
+    controller::plan::{input::view::GroupView, master::seeding::promotion::has_reached},
     kubernetes::kind::{Kind, ObjectId},
     redis_client::node::Product,
     render::follow::configured_target,
@@ -24,7 +24,7 @@ use crate::{
 /// The default of `databases` in all servers.
 const DATABASES: u32 = 16;
 
-pub(super) fn read(now: &Situation<'_>, promote: Promote, progress: &mut FollowStatus) -> Source {
+pub(super) fn read(now: &GroupView<'_>, promote: Promote, progress: &mut FollowStatus) -> Source {
     let link = now.mover_status::<Status>(Task::Link);
     let silence = link.is_none().then(|| silent_mover(now, Task::Link));
     let link = link.unwrap_or_default();
@@ -32,7 +32,7 @@ pub(super) fn read(now: &Situation<'_>, promote: Promote, progress: &mut FollowS
     let is_receiving = is_usable && now.servers().any(|(pod, _)| now.keeps_up(pod));
     record(now, &link, is_receiving, progress);
     if promote == Promote::Force && is_receiving {
-        progress.last_contact = Some(Time(link.last_contact.unwrap_or(now.seen.time)));
+        progress.last_contact = Some(Time(link.last_contact.unwrap_or(now.observed.time)));
     }
     let problem = link.problem.as_ref();
     let trouble = silence
@@ -53,7 +53,7 @@ pub(super) fn read(now: &Situation<'_>, promote: Promote, progress: &mut FollowS
 }
 
 /// Copies what must outlast the link's pod. Nothing changes while a standby keeps up.
-fn record(now: &Situation<'_>, link: &Status, is_receiving: bool, progress: &mut FollowStatus) {
+fn record(now: &GroupView<'_>, link: &Status, is_receiving: bool, progress: &mut FollowStatus) {
     progress.fenced = link.fence.is_some();
     if let Some(master) = &link.master {
         progress.source = Some(master.address.clone());
@@ -71,17 +71,17 @@ fn record(now: &Situation<'_>, link: &Status, is_receiving: bool, progress: &mut
         progress.lag_seconds = Some(seconds.checked_ilog2().map_or(0, |power| 1 << power));
         progress.last_contact = None;
     } else if progress.lag_seconds.is_some() && progress.last_contact.is_none() {
-        progress.last_contact = Some(Time(link.last_contact.unwrap_or(now.seen.time)));
+        progress.last_contact = Some(Time(link.last_contact.unwrap_or(now.observed.time)));
     }
 }
 
 /// The source's settings that applications would lose at the cut-over. An older link reports none.
-fn differing_settings(now: &Situation<'_>) -> Vec<String> {
+fn differing_settings(now: &GroupView<'_>) -> Vec<String> {
     let source = now.mover_status::<Settings>(Task::Link).unwrap_or_default();
     let difference = |(name, theirs): (String, String)| {
         let ours = if name == "databases" {
             let mut lines = now
-                .wanted
+                .desired
                 .config
                 .file
                 .text
@@ -93,7 +93,7 @@ fn differing_settings(now: &Situation<'_>) -> Vec<String> {
             // Having more does no harm.
             (count < theirs.parse().ok()?).then(|| count.to_string())?
         } else {
-            let ours = now.wanted.config.live.get(&name).map(String::as_str);
+            let ours = now.desired.config.live.get(&name).map(String::as_str);
             let ours = ours.or_else(|| value::default_value(&name))?;
             (!value::is_same(&name, ours, &theirs)).then(|| ours.to_owned())?
         };
@@ -149,7 +149,7 @@ fn describe(progress: &FollowStatus, is_receiving: bool) -> Finding {
 }
 
 /// The link checks the fence at the source for each status request, so no earlier result is kept.
-fn when_fenced(now: &Situation<'_>, link: &Status) -> Progress {
+fn when_fenced(now: &GroupView<'_>, link: &Status) -> Progress {
     if let Some((_, why)) = excess_data(now) {
         return Progress::Waiting(why);
     }
@@ -168,15 +168,15 @@ fn when_fenced(now: &Situation<'_>, link: &Status) -> Progress {
 }
 
 /// The link's ConfigMap.
-pub(crate) fn config_id(now: &Situation<'_>) -> ObjectId {
+pub(crate) fn config_id(now: &GroupView<'_>) -> ObjectId {
     ObjectId {
         kind: Kind::ConfigMap,
-        name: Task::Link.name(&now.wanted.names),
+        name: Task::Link.name(&now.desired.names),
     }
 }
 
 /// The oldest server, against which the link checks the source. It stays unchanged while no server responds.
-pub(super) fn target(now: &Situation<'_>) -> Option<Target> {
+pub(super) fn target(now: &GroupView<'_>) -> Option<Target> {
     let release = |version: &str| -> Vec<u32> {
         version
             .split('.')
@@ -184,7 +184,7 @@ pub(super) fn target(now: &Situation<'_>) -> Option<Target> {
             .collect()
     };
     let Some((_, oldest)) = now.servers().min_by_key(|(_, it)| release(&it.version)) else {
-        return configured_target(now.seen.live.get(&config_id(now))?.downcast()?);
+        return configured_target(now.observed.live.get(&config_id(now))?.downcast()?);
     };
     Some(Target {
         valkey: oldest.product == Product::Valkey,

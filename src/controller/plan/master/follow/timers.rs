@@ -8,7 +8,7 @@ use crate::{
         observe::DataPod,
         plan::{
             config::settings,
-            input::{mode::Change, view::Situation},
+            input::{mode::Change, view::GroupView},
             step::Step,
         },
     },
@@ -28,7 +28,7 @@ pub(crate) const NODE_TIMEOUT: &str = "cluster-node-timeout";
 /// standby has none, and applications are waiting. The servers never wait less than 500 ms.
 const REJOIN_DELAY: Timer = (NODE_TIMEOUT, "15000", "500");
 
-pub(crate) fn steps(now: &Situation<'_>) -> Vec<Step> {
+pub(crate) fn steps(now: &GroupView<'_>) -> Vec<Step> {
     let stage = now.stage();
     let stage = stage.filter(|_| now.followed_task() == Some(Task::Link));
     let mut steps = Vec::new();
@@ -47,7 +47,7 @@ pub(super) fn is_cluster_down(report: &NodeReport) -> bool {
     cluster.any(|it| it.state.as_deref() == Some("fail"))
 }
 
-fn set(now: &Situation<'_>, pod: &DataPod, timer: Timer, applies: bool) -> Option<Step> {
+fn set(now: &GroupView<'_>, pod: &DataPod, timer: Timer, applies: bool) -> Option<Step> {
     let (directive, usual, temporary) = timer;
     let (from, to) = if applies {
         (usual, temporary)
@@ -55,7 +55,7 @@ fn set(now: &Situation<'_>, pod: &DataPod, timer: Timer, applies: bool) -> Optio
         (temporary, usual)
     };
     let reported = pod.answer.given()?.config.get(directive)?;
-    let live = &now.wanted.config.live;
+    let live = &now.desired.config.live;
     let old_name = directive.replace("replica", "slave");
     if reported != from || live.contains_key(directive) || live.contains_key(&old_name) {
         return None;

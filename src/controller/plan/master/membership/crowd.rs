@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use crate::controller::{
     observe::PodFacts,
-    plan::input::view::{Situation, majority},
+    plan::input::view::{GroupView, majority},
 };
 
 /// On so many nodes any three or more Dukes can be placed without a majority on one.
@@ -16,10 +16,10 @@ const ROOM: usize = 3;
 /// Whether the Dukes run on enough nodes to bear the loss of any one, or did under the present spec: another one may allow
 /// fewer nodes.
 #[must_use]
-pub(crate) fn has_room(now: &Situation<'_>) -> bool {
-    let nodes = by_node(now.seen.dukes.iter().map(|duke| &duke.facts));
-    let before = &now.seen.status;
-    let is_same_spec = before.observed_generation == now.seen.spec_generation;
+pub(crate) fn has_room(now: &GroupView<'_>) -> bool {
+    let nodes = by_node(now.observed.dukes.iter().map(|duke| &duke.facts));
+    let before = &now.observed.status;
+    let is_same_spec = before.observed_generation == now.observed.spec_generation;
     nodes.len() >= ROOM || (before.was_spread == Some(true) && is_same_spec)
 }
 
@@ -37,10 +37,10 @@ pub(crate) struct Crowd<'a> {
 impl<'a> Crowd<'a> {
     /// The one there is, if any.
     #[must_use]
-    pub(crate) fn of(now: &Situation<'a>) -> Option<Self> {
-        let mut dukes = by_node(now.seen.dukes.iter().map(|duke| &duke.facts));
-        let enough = majority(now.wanted.dukes);
-        let ready = now.seen.data.iter().map(|pod| &pod.facts);
+    pub(crate) fn of(now: &GroupView<'a>) -> Option<Self> {
+        let mut dukes = by_node(now.observed.dukes.iter().map(|duke| &duke.facts));
+        let enough = majority(now.desired.dukes);
+        let ready = now.observed.data.iter().map(|pod| &pod.facts);
         let used = by_node(ready.filter(|facts| facts.ready));
         let free = used.into_keys().find(|node| !dukes.contains_key(*node));
         let is_crowded = |names: &Vec<&str>| names.len() >= enough && names.len() > 1;

@@ -11,11 +11,11 @@ use k8s_openapi::api::apps::v1::Deployment;
 use super::crowd::Crowd;
 use crate::{
     controller::{
-        memory::{Crowding, MasterState},
         plan::{
-            input::{mode::Change, view::Situation},
+            input::{mode::Change, view::GroupView},
             step::{Action, Removal, Step},
         },
+        state::{Crowding, MasterState},
     },
     kubernetes::backoff::doubled,
 };
@@ -28,20 +28,22 @@ const PAUSE_MAX: Duration = Duration::from_hours(24);
 /// The next Duke to be made anew, if it is time for that and the operator `is_idle` otherwise.
 #[must_use]
 pub fn respread(
-    now: &Situation<'_>,
+    now: &GroupView<'_>,
     deployment: Option<&Deployment>,
     state: &mut MasterState,
     is_idle: bool,
 ) -> Option<Step> {
     let Some(crowd) = Crowd::of(now) else {
         // While a pod is replaced the node is not crowded: that is no sign that it helped.
-        let mut dukes = now.seen.dukes.iter();
-        if dukes.all(|duke| duke.facts.may_serve(now.seen.time)) && may_spare_one(now, deployment) {
+        let mut dukes = now.observed.dukes.iter();
+        if dukes.all(|duke| duke.facts.may_serve(now.observed.time))
+            && may_spare_one(now, deployment)
+        {
             state.crowding = None;
         }
         return None;
     };
-    let at = now.seen.at;
+    let at = now.observed.at;
     let crowding = state.crowding.get_or_insert(Crowding {
         since: at,
         attempts: 0,
@@ -52,7 +54,7 @@ pub fn respread(
         return None;
     }
     let last = crowd.dukes.last()?;
-    let mut dukes = now.seen.dukes.iter();
+    let mut dukes = now.observed.dukes.iter();
     let pod = dukes.find(|duke| duke.facts.name == **last)?;
     (crowding.since, crowding.attempts) = (at, crowding.attempts.saturating_add(1));
     let (node, room) = (crowd.node, crowd.room());
@@ -64,15 +66,15 @@ pub fn respread(
 }
 
 /// Whether nothing is lost by the absence of any one Duke for a moment.
-fn may_spare_one(now: &Situation<'_>, deployment: Option<&Deployment>) -> bool {
+fn may_spare_one(now: &GroupView<'_>, deployment: Option<&Deployment>) -> bool {
     let agreeing = now
         .remembering()
         .filter(|(_, report)| super::is_up_to_date(now, report));
-    let all = usize::try_from(now.wanted.dukes).is_ok_and(|wanted| agreeing.count() == wanted);
+    let all = usize::try_from(now.desired.dukes).is_ok_and(|desired| agreeing.count() == desired);
     let is_listed = now
         .newest
-        .is_some_and(|newest| newest.size() == now.wanted.dukes);
-    let is_whole = all && is_listed && now.seen.dukes.len() > 2;
+        .is_some_and(|newest| newest.size() == now.desired.dukes);
+    let is_whole = all && is_listed && now.observed.dukes.len() > 2;
     let is_led = now.master_answers() && !now.is_failing_over() && !now.master_is_down();
     is_whole && is_led && super::dukes_are_updated(now, deployment)
 }

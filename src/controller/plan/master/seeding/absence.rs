@@ -21,9 +21,9 @@ use std::net::{IpAddr, SocketAddr};
 use crate::{
     api::DataNode,
     controller::{
-        memory::{MasterState, Missed},
         observe::{DataPod, Kubelet, MainContainer, Phase},
-        plan::input::view::{Situation, majority},
+        plan::input::view::{GroupView, majority},
+        state::{MasterState, Missed},
     },
     redis_client::node::{NodeReport, Role},
 };
@@ -36,48 +36,48 @@ enum Liveness {
 }
 
 /// Keeps in mind what kubelets had said when pods were missed.
-pub(super) fn note(now: &Situation<'_>, state: &mut MasterState) {
+pub(super) fn note(now: &GroupView<'_>, state: &mut MasterState) {
     let missing: Vec<&DataNode> = missing(now).collect();
     state
         .missed
-        .retain(|uid, _| missing.iter().any(|node| node.uid == *uid));
-    for node in missing {
+        .retain(|uid, _| missing.iter().any(|server| server.uid == *uid));
+    for server in missing {
         let missed = state
             .missed
-            .entry(node.uid.clone())
+            .entry(server.uid.clone())
             .or_insert_with(|| Missed {
                 renewed: None,
-                running: running(now, node).map(str::to_owned).collect(),
+                running: running(now, server).map(str::to_owned).collect(),
             });
-        if let Some(Kubelet::Ready { renewed }) = now.seen.kubelets.get(&node.node) {
+        if let Some(Kubelet::Ready { renewed }) = now.observed.kubelets.get(&server.node) {
             missed.renewed.get_or_insert_with(|| renewed.clone());
         }
     }
 }
 
 /// The uids of the group's pods that run on a data node's node.
-fn running<'s>(now: &Situation<'s>, node: &DataNode) -> impl Iterator<Item = &'s str> {
-    let place = node.node.clone();
-    let data = now.seen.data.iter().map(|pod| &pod.facts);
-    let dukes = now.seen.dukes.iter().map(|pod| &pod.facts);
+fn running<'s>(now: &GroupView<'s>, server: &DataNode) -> impl Iterator<Item = &'s str> {
+    let place = server.node.clone();
+    let data = now.observed.data.iter().map(|pod| &pod.facts);
+    let dukes = now.observed.dukes.iter().map(|pod| &pod.facts);
     data.chain(dukes)
         .filter(move |facts| facts.phase == Phase::Running && facts.node.as_ref() == Some(&place))
         .map(|facts| facts.uid.as_str())
 }
 
 /// Whether a kubelet has told of a pod that it started since a data node was missed there.
-fn has_started_another(now: &Situation<'_>, state: &MasterState, node: &DataNode) -> bool {
+fn has_started_another(now: &GroupView<'_>, state: &MasterState, server: &DataNode) -> bool {
     state
         .missed
-        .get(&node.uid)
-        .is_some_and(|missed| running(now, node).any(|uid| !missed.running.contains(uid)))
+        .get(&server.uid)
+        .is_some_and(|missed| running(now, server).any(|uid| !missed.running.contains(uid)))
 }
 
 /// The nodes whose kubelets have to be asked, because pods vanished from them without a word.
-pub(super) fn silent_nodes(now: &Situation<'_>) -> Vec<String> {
+pub(super) fn silent_nodes(now: &GroupView<'_>) -> Vec<String> {
     let mut nodes: Vec<String> = missing(now)
-        .filter(|node| !is_known_to_have_ended(now, node))
-        .map(|node| node.node.clone())
+        .filter(|server| !is_known_to_have_ended(now, server))
+        .map(|server| server.node.clone())
         .collect();
     nodes.sort();
     nodes.dedup();
@@ -85,23 +85,23 @@ pub(super) fn silent_nodes(now: &Situation<'_>) -> Vec<String> {
 }
 
 /// Why nobody may be made master yet: somebody may be master out of our sight.
-pub(super) fn doubt(now: &Situation<'_>, state: &MasterState) -> Option<String> {
-    let recorded = &now.seen.status.data_nodes;
+pub(super) fn doubt(now: &GroupView<'_>, state: &MasterState) -> Option<String> {
+    let recorded = &now.observed.status.data_nodes;
     if recorded.is_empty() {
         return unrecorded(now);
     }
-    let last_master = now.seen.status.last_master.as_ref();
-    let is_master = |node: &&DataNode| {
-        last_master.is_some_and(|last| last.address == node.address || last.pod == node.pod)
+    let last_master = now.observed.status.last_master.as_ref();
+    let is_master = |server: &&DataNode| {
+        last_master.is_some_and(|last| last.address == server.address || last.pod == server.pod)
     };
     let mut answering = 0_usize;
     let mut doubts = Vec::new();
-    for node in recorded {
-        match liveness(now, state, node) {
+    for server in recorded {
+        match liveness(now, state, server) {
             Liveness::Answers => answering = answering.saturating_add(1),
             Liveness::Dead => {}
-            Liveness::MayLive(why) if is_master(&node) => {
-                let pod = &node.pod;
+            Liveness::MayLive(why) if is_master(&server) => {
+                let pod = &server.pod;
                 return Some(format!(
                     "{pod} was the last master and may still accept writes: {why}"
                 ));
@@ -121,7 +121,7 @@ pub(super) fn doubt(now: &Situation<'_>, state: &MasterState) -> Option<String> 
 
 /// Whether a replica takes its link for up although the kubelet of its master has seen that one end. It was cut off at that moment,
 /// and nobody is left at the address to tell it: it would believe so for a minute.
-pub(super) fn has_dead_link(now: &Situation<'_>, report: &NodeReport) -> bool {
+pub(super) fn has_dead_link(now: &GroupView<'_>, report: &NodeReport) -> bool {
     let Role::Replica {
         host,
         link_up: true,
@@ -130,35 +130,36 @@ pub(super) fn has_dead_link(now: &Situation<'_>, report: &NodeReport) -> bool {
     else {
         return false;
     };
-    let has_ended = |uid: &String| now.seen.ended.contains(uid);
+    let has_ended = |uid: &String| now.observed.ended.contains(uid);
     // What a kubelet said last may be old: a link that carries something is believed.
     report.is_link_silent()
         && host.parse().is_ok_and(|ip: IpAddr| {
-            let was_there = |node: &DataNode| {
-                node.address
+            let was_there = |server: &DataNode| {
+                server
+                    .address
                     .parse()
                     .is_ok_and(|at: SocketAddr| at.ip() == ip)
             };
-            let mut recorded = now.seen.status.data_nodes.iter();
-            recorded.any(|node| was_there(node) && has_ended(&node.uid))
+            let mut recorded = now.observed.status.data_nodes.iter();
+            recorded.any(|server| was_there(server) && has_ended(&server.uid))
                 && now
-                    .seen
+                    .observed
                     .data_at(ip)
                     .is_none_or(|pod| has_ended(&pod.facts.uid))
         })
 }
 
 /// A group with a past whose data nodes nobody wrote down: most of those that are wanted must answer.
-fn unrecorded(now: &Situation<'_>) -> Option<String> {
-    let answering = now.seen.data.iter().filter(|pod| answers(pod)).count();
-    let needed = majority(now.wanted.data.into());
+fn unrecorded(now: &GroupView<'_>) -> Option<String> {
+    let answering = now.observed.data.iter().filter(|pod| answers(pod)).count();
+    let needed = majority(now.desired.data.into());
     (!now.is_fresh() && answering < needed)
         .then(|| format!("{answering} of the required {needed} data pods respond"))
 }
 
-fn liveness(now: &Situation<'_>, state: &MasterState, node: &DataNode) -> Liveness {
-    let Some(pod) = present(now, node) else {
-        return liveness_of_missing(now, state, node);
+fn liveness(now: &GroupView<'_>, state: &MasterState, server: &DataNode) -> Liveness {
+    let Some(pod) = present(now, server) else {
+        return liveness_of_missing(now, state, server);
     };
     if answers(pod) {
         return Liveness::Answers;
@@ -166,24 +167,24 @@ fn liveness(now: &Situation<'_>, state: &MasterState, node: &DataNode) -> Livene
     if pod.facts.is_over() || pod.facts.main != MainContainer::Running {
         return Liveness::Dead;
     }
-    let (name, place) = (&node.pod, &node.node);
+    let (name, place) = (&server.pod, &server.node);
     Liveness::MayLive(format!("{name} runs on {place} and does not respond"))
 }
 
-fn liveness_of_missing(now: &Situation<'_>, state: &MasterState, node: &DataNode) -> Liveness {
-    if is_known_to_have_ended(now, node) || has_started_another(now, state, node) {
+fn liveness_of_missing(now: &GroupView<'_>, state: &MasterState, server: &DataNode) -> Liveness {
+    if is_known_to_have_ended(now, server) || has_started_another(now, state, server) {
         return Liveness::Dead;
     }
-    let (pod, place) = (&node.pod, &node.node);
+    let (pod, place) = (&server.pod, &server.node);
     let may_live = |why: &str| {
         Liveness::MayLive(format!(
             "{pod} was removed from {place} and may still be running there: {why}"
         ))
     };
-    match now.seen.kubelets.get(place) {
+    match now.observed.kubelets.get(place) {
         Some(Kubelet::Gone) => Liveness::Dead,
         Some(Kubelet::Ready { renewed }) => {
-            let missed = state.missed.get(&node.uid);
+            let missed = state.missed.get(&server.uid);
             let before = missed.and_then(|missed| missed.renewed.as_ref());
             if before.is_some_and(|before| before != renewed) {
                 Liveness::Dead
@@ -200,27 +201,31 @@ fn liveness_of_missing(now: &Situation<'_>, state: &MasterState, node: &DataNode
     }
 }
 
-fn is_known_to_have_ended(now: &Situation<'_>, node: &DataNode) -> bool {
+fn is_known_to_have_ended(now: &GroupView<'_>, server: &DataNode) -> bool {
     let is_successor = |pod: &DataPod| {
-        pod.facts.name == node.pod
-            && pod.facts.uid != node.uid
+        pod.facts.name == server.pod
+            && pod.facts.uid != server.uid
             && pod.facts.phase == Phase::Running
-            && pod.facts.node.as_deref() == Some(node.node.as_str())
+            && pod.facts.node.as_deref() == Some(server.node.as_str())
     };
-    now.seen.ended.contains(&node.uid) || now.seen.data.iter().any(is_successor)
+    now.observed.ended.contains(&server.uid) || now.observed.data.iter().any(is_successor)
 }
 
-fn missing<'s>(now: &Situation<'s>) -> impl Iterator<Item = &'s DataNode> + use<'s> {
-    let seen = now.seen;
-    let is_there = |node: &DataNode| seen.data.iter().any(|pod| pod.facts.uid == node.uid);
-    seen.status
+fn missing<'s>(now: &GroupView<'s>) -> impl Iterator<Item = &'s DataNode> + use<'s> {
+    let observed = now.observed;
+    let is_there = |server: &DataNode| observed.data.iter().any(|pod| pod.facts.uid == server.uid);
+    observed
+        .status
         .data_nodes
         .iter()
-        .filter(move |node| !is_there(node))
+        .filter(move |server| !is_there(server))
 }
 
-fn present<'s>(now: &Situation<'s>, node: &DataNode) -> Option<&'s DataPod> {
-    now.seen.data.iter().find(|pod| pod.facts.uid == node.uid)
+fn present<'s>(now: &GroupView<'s>, server: &DataNode) -> Option<&'s DataPod> {
+    now.observed
+        .data
+        .iter()
+        .find(|pod| pod.facts.uid == server.uid)
 }
 
 fn answers(pod: &DataPod) -> bool {

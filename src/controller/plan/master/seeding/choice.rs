@@ -30,9 +30,9 @@ use super::{
 };
 use crate::{
     controller::{
-        memory::{MasterState, lasted},
         observe::{Answer, DataPod, MainContainer},
-        plan::{input::view::Situation, master::rollback, pods::retained},
+        plan::{input::view::GroupView, master::rollback, pods::retained},
+        state::{MasterState, lasted},
     },
     redis_client::{Error, node::Role},
 };
@@ -75,7 +75,7 @@ struct Pending {
 }
 
 /// Chooses.
-pub(super) fn choose<'a>(now: &Situation<'a>, state: &MasterState) -> Choice<'a> {
+pub(super) fn choose<'a>(now: &GroupView<'a>, state: &MasterState) -> Choice<'a> {
     let candidates = candidates(now);
     let wait = |why: String| wait(now, state, &candidates, why);
     if let Some(why) = living_master(now).or_else(|| absence::doubt(now, state)) {
@@ -105,7 +105,7 @@ pub(super) fn choose<'a>(now: &Situation<'a>, state: &MasterState) -> Choice<'a>
         // Who missed the master's end has missed its last writes, too.
         && !absence::has_dead_link(now, best.report)
     {
-        let has_lasted = lasted(state.leaderless_since, now.seen.at);
+        let has_lasted = lasted(state.leaderless_since, now.observed.at);
         return match silent_equal(now).filter(|_| has_lasted < PATIENCE) {
             Some(name) => Choice::Wait(format!("{name} may have newer data and does not respond")),
             None => take(now, best),
@@ -123,7 +123,7 @@ pub(super) fn choose<'a>(now: &Situation<'a>, state: &MasterState) -> Choice<'a>
 
 /// Whether too few servers have run on to be sure of confirmed writes, and disks make up for it: those of pods that were stopped in
 /// good order, or the last master's with a log of all of them.
-pub(super) fn rests_on_disks(now: &Situation<'_>) -> bool {
+pub(super) fn rests_on_disks(now: &GroupView<'_>) -> bool {
     let candidates = candidates(now);
     let best = best(now, &candidates).unwrap_or_default();
     if confirmed::doubt(now, &candidates, best).is_some() {
@@ -133,23 +133,23 @@ pub(super) fn rests_on_disks(now: &Situation<'_>) -> bool {
 }
 
 /// Why nobody is chosen, with the choices that a human has.
-pub(super) fn offer(now: &Situation<'_>, why: &str) -> String {
+pub(super) fn offer(now: &GroupView<'_>, why: &str) -> String {
     with_choices(why, &candidates(now))
 }
 
-fn candidates<'a>(now: &Situation<'a>) -> Vec<Candidate<'a>> {
-    let pods = now.seen.data.iter().filter(|pod| !pod.facts.is_over());
+fn candidates<'a>(now: &GroupView<'a>) -> Vec<Candidate<'a>> {
+    let pods = now.observed.data.iter().filter(|pod| !pod.facts.is_over());
     let pods = pods.filter(|pod| !retained::is_passed_over(now, pod.ordinal));
     diverged::leave_out(pods.filter_map(|pod| Candidate::of(now, pod)).collect())
 }
 
 /// Whether to offer `accept-data-loss` after waiting for so long. It is not offered while a data pod
 /// is starting, restarting or stopping: the group is likely to recover without a loss.
-pub(super) fn is_time_to_ask(now: &Situation<'_>, waited: Duration) -> bool {
-    let pods = || now.seen.data.iter().filter(|pod| !pod.facts.is_over());
+pub(super) fn is_time_to_ask(now: &GroupView<'_>, waited: Duration) -> bool {
+    let pods = || now.observed.data.iter().filter(|pod| !pod.facts.is_over());
     let is_stopping =
-        |pod: &DataPod| pod.facts.gone_by.is_some() && !pod.facts.is_overdue(now.seen.time);
-    let mut claimed = now.seen.claims.range(..now.holders_end());
+        |pod: &DataPod| pod.facts.gone_by.is_some() && !pod.facts.is_overdue(now.observed.time);
+    let mut claimed = now.observed.claims.range(..now.holders_end());
     let lacks_pod = claimed.any(|(ordinal, _)| pods().all(|pod| pod.ordinal != *ordinal));
     let patience = if restarting(now).next().is_some() {
         RESTART_LIMIT
@@ -163,18 +163,18 @@ pub(super) fn is_time_to_ask(now: &Situation<'_>, waited: Duration) -> bool {
 }
 
 /// The pods that may hold data, and whose container is in back-off or has just left it.
-fn restarting<'a>(now: &Situation<'a>) -> impl Iterator<Item = &'a DataPod> {
-    now.seen.data.iter().filter(move |pod| {
+fn restarting<'a>(now: &GroupView<'a>) -> impl Iterator<Item = &'a DataPod> {
+    now.observed.data.iter().filter(move |pod| {
         let is_under_way = pod.facts.restart.is_some_and(|restart| match restart {
             Restart::Due(_) => true,
-            Restart::Done(at) => now.seen.time.duration_since(at).unsigned_abs() < PATIENCE,
+            Restart::Done(at) => now.observed.time.duration_since(at).unsigned_abs() < PATIENCE,
         });
         is_under_way && !pod.facts.is_over() && !pod.facts.terminating && may_hold_data(now, pod)
     })
 }
 
 /// Describes the pods in back-off that may hold data. It gives points in time, so that it stays the same between polls.
-pub(crate) fn back_off(now: &Situation<'_>) -> Option<String> {
+pub(crate) fn back_off(now: &GroupView<'_>) -> Option<String> {
     let describe = |pod: &DataPod| {
         let when = match pod.facts.restart.filter(|_| pod.answer.given().is_none())? {
             Restart::Due(Some(time)) => format!("at about {time:.0}"),
@@ -212,12 +212,12 @@ fn is_starting(pod: &DataPod) -> bool {
 
 /// Keeps waiting, and also offers the choices to a user once that takes too long.
 fn wait<'a>(
-    now: &Situation<'_>,
+    now: &GroupView<'_>,
     state: &MasterState,
     candidates: &[Candidate<'_>],
     why: String,
 ) -> Choice<'a> {
-    let has_lasted = lasted(state.leaderless_since, now.seen.at);
+    let has_lasted = lasted(state.leaderless_since, now.observed.at);
     if !is_time_to_ask(now, has_lasted) || candidates.is_empty() {
         return Choice::Wait(why);
     }
@@ -230,7 +230,7 @@ fn wait<'a>(
 
 /// Waits for pods that may hold data and can still come, and then while there is a `doubt` about confirmed writes.
 fn wait_for_more<'a>(
-    now: &Situation<'_>,
+    now: &GroupView<'_>,
     state: &MasterState,
     candidates: &[Candidate<'_>],
     doubt: Option<String>,
@@ -257,8 +257,8 @@ fn with_choices(why: &str, candidates: &[Candidate<'_>]) -> String {
 
 /// A master that lives, because a replica is in touch with it or copies from it, and that does not
 /// answer us.
-fn living_master(now: &Situation<'_>) -> Option<String> {
-    now.seen.data.iter().find_map(|pod| {
+fn living_master(now: &GroupView<'_>) -> Option<String> {
+    now.observed.data.iter().find_map(|pod| {
         let report = pod.answer.given()?;
         let Role::Replica {
             host,
@@ -270,7 +270,7 @@ fn living_master(now: &Situation<'_>) -> Option<String> {
             return None;
         };
         let answers = |ip: IpAddr| {
-            let followed = now.seen.data_at(ip);
+            let followed = now.observed.data_at(ip);
             followed.is_some_and(|followed| followed.answer.given().is_some())
         };
         let is_known = host.parse().is_ok_and(answers);
@@ -286,7 +286,7 @@ fn living_master(now: &Situation<'_>) -> Option<String> {
 
 /// The one that has at least as much as each of the others; nobody if nobody answers.
 fn best<'c, 'a>(
-    now: &Situation<'_>,
+    now: &GroupView<'_>,
     candidates: &'c [Candidate<'a>],
 ) -> Result<Option<&'c Candidate<'a>>, &'static str> {
     let has_most =
@@ -307,14 +307,14 @@ fn best<'c, 'a>(
 }
 
 /// A pod that was in sync as well, lives, and does not answer: it may have received more.
-fn silent_equal<'s>(now: &Situation<'s>) -> Option<&'s str> {
+fn silent_equal<'s>(now: &GroupView<'s>) -> Option<&'s str> {
     let was_in_sync = |pod: &&DataPod| {
-        let recorded = &now.seen.status.data_nodes;
+        let recorded = &now.observed.status.data_nodes;
         recorded
             .iter()
-            .any(|node| node.uid == pod.facts.uid && node.in_sync)
+            .any(|server| server.uid == pod.facts.uid && server.in_sync)
     };
-    now.seen
+    now.observed
         .data
         .iter()
         .filter(|pod| {
@@ -327,9 +327,9 @@ fn silent_equal<'s>(now: &Situation<'s>) -> Option<&'s str> {
 }
 
 /// Pods that may hold data, cannot be compared yet, and can still come.
-fn pending(now: &Situation<'_>) -> Vec<Pending> {
+fn pending(now: &GroupView<'_>) -> Vec<Pending> {
     let mut pending: Vec<Pending> = now
-        .seen
+        .observed
         .data
         .iter()
         .filter(|pod| !pod.facts.is_over() && pod.ordinal < now.holders_end())
@@ -337,10 +337,10 @@ fn pending(now: &Situation<'_>) -> Vec<Pending> {
         .filter_map(|pod| pending_pod(now, pod))
         .collect();
     // One that has ended is replaced, however long it is still listed.
-    let pods = || now.seen.data.iter().filter(|pod| !pod.facts.is_over());
+    let pods = || now.observed.data.iter().filter(|pod| !pod.facts.is_over());
     let exists = |ordinal: u16| pods().any(|pod| pod.ordinal == ordinal);
     let unborn = now
-        .seen
+        .observed
         .claims
         .keys()
         .filter(|ordinal| **ordinal < now.holders_end() && !exists(**ordinal))
@@ -348,17 +348,17 @@ fn pending(now: &Situation<'_>) -> Vec<Pending> {
     pending.extend(unborn.map(|ordinal| Pending {
         why: format!(
             "{} does not exist yet, and its volume may hold data",
-            now.wanted.names.pod(*ordinal)
+            now.desired.names.pod(*ordinal)
         ),
         is_loading: false,
     }));
     pending
 }
 
-fn pending_pod(now: &Situation<'_>, pod: &DataPod) -> Option<Pending> {
+fn pending_pod(now: &GroupView<'_>, pod: &DataPod) -> Option<Pending> {
     let name = &pod.facts.name;
     if let Some(report) = pod.answer.given() {
-        let is_stopping = pod.facts.terminating && !pod.facts.is_overdue(now.seen.time);
+        let is_stopping = pod.facts.terminating && !pod.facts.is_overdue(now.observed.time);
         let why = if report.loading {
             format!("{name} is still loading its data")
         } else if evidence::is_syncing(report) {
@@ -386,41 +386,41 @@ fn pending_pod(now: &Situation<'_>, pod: &DataPod) -> Option<Pending> {
     })
 }
 
-fn may_hold_data(now: &Situation<'_>, pod: &DataPod) -> bool {
+fn may_hold_data(now: &GroupView<'_>, pod: &DataPod) -> bool {
     if pod.facts.claim.is_some() {
         return claim_may_hold_data(now, pod.ordinal);
     }
-    let mut recorded = now.seen.status.data_nodes.iter();
+    let mut recorded = now.observed.status.data_nodes.iter();
     let ran = pod.facts.main != MainContainer::NeverRan;
-    recorded.any(|node| node.uid == pod.facts.uid) || (ran && is_unrecorded(now))
+    recorded.any(|server| server.uid == pod.facts.uid) || (ran && is_unrecorded(now))
 }
 
 /// Whether a pod's volume may hold data of the group: it is of record, or older than the Pipeline, or
 /// was put there by somebody.
-fn claim_may_hold_data(now: &Situation<'_>, ordinal: u16) -> bool {
-    let Some(claim) = now.seen.claims.get(&ordinal) else {
+fn claim_may_hold_data(now: &GroupView<'_>, ordinal: u16) -> bool {
+    let Some(claim) = now.observed.claims.get(&ordinal) else {
         return false;
     };
-    let recorded = &now.seen.status.data_nodes;
+    let recorded = &now.observed.status.data_nodes;
     let is_of_record = recorded
         .iter()
-        .any(|node| node.claim.as_ref() == Some(&claim.uid));
+        .any(|server| server.claim.as_ref() == Some(&claim.uid));
     let is_retained = claim.inherited && !retained::is_passed_over(now, ordinal);
     is_retained || is_of_record || is_unrecorded(now)
 }
 
 /// A group with a past of which nobody wrote down who has its data.
-fn is_unrecorded(now: &Situation<'_>) -> bool {
-    now.seen.status.data_nodes.is_empty() && !now.is_fresh()
+fn is_unrecorded(now: &GroupView<'_>) -> bool {
+    now.observed.status.data_nodes.is_empty() && !now.is_fresh()
 }
 
-fn take<'a>(now: &Situation<'a>, best: &Candidate<'a>) -> Choice<'a> {
+fn take<'a>(now: &GroupView<'a>, best: &Candidate<'a>) -> Choice<'a> {
     let (keys, name) = (best.report.keys, &best.pod.facts.name);
-    let had_data = now.seen.status.had_data == Some(true);
-    let former = now.seen.status.last_master.as_ref();
+    let had_data = now.observed.status.had_data == Some(true);
+    let former = now.observed.status.last_master.as_ref();
     let former = former.map_or("the last master", |last| last.pod.as_str());
     let is_last = evidence::is_last_masters_storage(now, best.pod);
-    let last_has_data = now.seen.data.iter().any(|pod| {
+    let last_has_data = now.observed.data.iter().any(|pod| {
         evidence::is_last_masters_storage(now, pod)
             && Candidate::of(now, pod).is_some_and(|one| one.has_data())
     });

@@ -10,18 +10,18 @@ use super::{
 };
 use crate::{
     api::{DataNode, Durability},
-    controller::{observe::LineageEnd, plan::input::view::Situation},
+    controller::{observe::LineageEnd, plan::input::view::GroupView},
 };
 
 /// The number of witnesses, by the desired pods where the status does not record it.
-fn needed(now: &Situation<'_>) -> usize {
-    let all = usize::from(now.wanted.data);
+fn needed(now: &GroupView<'_>) -> usize {
+    let all = usize::from(now.desired.data);
     now.witnesses()
-        .unwrap_or_else(|| now.wanted.master.durability.witnesses(all))
+        .unwrap_or_else(|| now.desired.master.durability.witnesses(all))
 }
 
 /// Whether as many as are needed have run on since they caught up: Dukes that saw them so count these, too.
-pub(super) fn are_enough_in_touch(now: &Situation<'_>, candidates: &[Candidate<'_>]) -> bool {
+pub(super) fn are_enough_in_touch(now: &GroupView<'_>, candidates: &[Candidate<'_>]) -> bool {
     candidates
         .iter()
         .filter(|one| is_in_touch(now, one))
@@ -31,7 +31,7 @@ pub(super) fn are_enough_in_touch(now: &Situation<'_>, candidates: &[Candidate<'
 
 /// Why the `best` of the candidates may not take the lost master's place yet.
 pub(super) fn doubt(
-    now: &Situation<'_>,
+    now: &GroupView<'_>,
     candidates: &[Candidate<'_>],
     best: Option<&Candidate<'_>>,
 ) -> Option<String> {
@@ -41,7 +41,7 @@ pub(super) fn doubt(
     let counts =
         |one: &&Candidate<'_>| is_in_touch(now, one) || (is_best_whole && is_whole(now, one));
     let left = candidates.iter().filter(counts).count();
-    let had_some = now.seen.status.had_data == Some(true);
+    let had_some = now.observed.status.had_data == Some(true);
     let may_lose = had_some || candidates.iter().any(Candidate::has_data);
     (may_lose && left < needed).then(|| {
         format!(
@@ -52,26 +52,28 @@ pub(super) fn doubt(
 }
 
 /// Whether it has all that it has confirmed.
-fn is_whole(now: &Situation<'_>, one: &Candidate<'_>) -> bool {
-    let mut recorded = now.seen.status.data_nodes.iter();
+fn is_whole(now: &GroupView<'_>, one: &Candidate<'_>) -> bool {
+    let mut recorded = now.observed.status.data_nodes.iter();
     is_in_touch(now, one)
-        || recorded.any(|node| has_storage_of(now, one.pod, node) && is_read_intact(one, node))
+        || recorded
+            .any(|server| has_storage_of(now, one.pod, server) && is_read_intact(one, server))
 }
 
 /// Whether it followed the master until its end, in the very process that was seen to have caught up. A later one has its
 /// link up a moment before that, and may have lost the master then.
-fn is_in_touch(now: &Situation<'_>, one: &Candidate<'_>) -> bool {
-    let mut recorded = now.seen.status.data_nodes.iter();
-    let node = recorded.find(|node| node.uid == one.pod.facts.uid);
-    let is_seen = |node: &DataNode| node.caught_up.as_ref() == Some(&one.report.run_id);
-    one.provenance == Provenance::InTouch && node.is_none_or(is_seen)
+fn is_in_touch(now: &GroupView<'_>, one: &Candidate<'_>) -> bool {
+    let mut recorded = now.observed.status.data_nodes.iter();
+    let server = recorded.find(|server| server.uid == one.pod.facts.uid);
+    let is_observed = |server: &DataNode| server.caught_up.as_ref() == Some(&one.report.run_id);
+    one.provenance == Provenance::InTouch && server.is_none_or(is_observed)
 }
 
 /// Whether its server has not crashed since it was seen to have caught up, and the present one has read just what the last
 /// one saved.
-fn is_read_intact(one: &Candidate<'_>, node: &DataNode) -> bool {
+fn is_read_intact(one: &Candidate<'_>, server: &DataNode) -> bool {
     let noted = one.pod.lineage.given();
-    let Some(noted) = noted.filter(|noted| noted.is_intact_since(node.caught_up.as_deref())) else {
+    let Some(noted) = noted.filter(|noted| noted.is_intact_since(server.caught_up.as_deref()))
+    else {
         return false;
     };
     let stream = &one.report.history.id;
@@ -85,26 +87,31 @@ fn is_read_intact(one: &Candidate<'_>, node: &DataNode) -> bool {
 /// each write down at once. Then the log may also lack what its master had got as a replica, until that is noted as master or
 /// stopped.
 pub(super) fn complete_log<'c, 'a>(
-    now: &Situation<'_>,
+    now: &GroupView<'_>,
     candidates: &'c [Candidate<'a>],
 ) -> Option<&'c Candidate<'a>> {
     let is_always = |value: &String| value == "always";
     let at_once = now
-        .wanted
+        .desired
         .config
         .live
         .get("appendfsync")
         .is_some_and(is_always)
-        && now.seen.status.append_fsync.as_ref().is_none_or(is_always);
+        && now
+            .observed
+            .status
+            .append_fsync
+            .as_ref()
+            .is_none_or(is_always);
     // Also a process that is no witness may have more.
     let has_followed = |one: &Candidate<'_>| one.provenance == Provenance::InTouch;
     let is_newest = at_once || !candidates.iter().any(has_followed);
     let then = now
-        .seen
+        .observed
         .status
         .durability
-        .unwrap_or(now.wanted.master.durability);
-    if [then, now.wanted.master.durability] != [Durability::AckedDurable; 2] || !is_newest {
+        .unwrap_or(now.desired.master.durability);
+    if [then, now.desired.master.durability] != [Durability::AckedDurable; 2] || !is_newest {
         return None;
     }
     let is_synced = |one: &Candidate<'_>| {
@@ -126,27 +133,27 @@ fn is_whole_log(one: &Candidate<'_>) -> bool {
 }
 
 /// Whether this pod has the storage of the one that all Dukes take for the master.
-fn is_remembered(now: &Situation<'_>, one: &Candidate<'_>) -> bool {
-    let dukes = usize::try_from(now.wanted.dukes).unwrap_or(usize::MAX);
+fn is_remembered(now: &GroupView<'_>, one: &Candidate<'_>) -> bool {
+    let dukes = usize::try_from(now.desired.dukes).unwrap_or(usize::MAX);
     let Some(agreed) = now.agreed.filter(|_| now.agreeing() >= dukes) else {
         return false;
     };
     // The status may not have heard of the last failover, but knew whoever took the master's place by its address.
     let address = agreed.address.to_string();
-    let mut recorded = now.seen.status.data_nodes.iter();
-    let node = recorded.find(|node| node.address == address);
-    node.is_some_and(|node| has_storage_of(now, one.pod, node))
+    let mut recorded = now.observed.status.data_nodes.iter();
+    let server = recorded.find(|server| server.address == address);
+    server.is_some_and(|server| has_storage_of(now, one.pod, server))
 }
 
 /// Whether this very process was chosen before, and that was interrupted. A later one may have less.
-fn is_begun(now: &Situation<'_>, one: &Candidate<'_>) -> bool {
-    let mut recorded = now.seen.status.data_nodes.iter();
-    let is_same = recorded.any(|node| one.is_process_of(node));
+fn is_begun(now: &GroupView<'_>, one: &Candidate<'_>) -> bool {
+    let mut recorded = now.observed.status.data_nodes.iter();
+    let is_same = recorded.any(|server| one.is_process_of(server));
     is_marked(now) && is_last_master(now, one.pod) && is_same && one.has_data()
 }
 
 /// Whether so many do not follow a master that they may have had another one, and confirmed writes to that.
-pub(super) fn is_outnumbered(now: &Situation<'_>, followers: usize) -> bool {
-    let pods = now.seen.status.data_nodes.len();
-    followers + 1 < now.wanted.master.durability.witnesses(pods)
+pub(super) fn is_outnumbered(now: &GroupView<'_>, followers: usize) -> bool {
+    let pods = now.observed.status.data_nodes.len();
+    followers + 1 < now.desired.master.durability.witnesses(pods)
 }

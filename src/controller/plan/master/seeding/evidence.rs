@@ -23,7 +23,7 @@ use std::cmp::Ordering;
 use super::lineage::Origin;
 use crate::{
     api::DataNode,
-    controller::{observe::DataPod, plan::input::view::Situation},
+    controller::{observe::DataPod, plan::input::view::GroupView},
     redis_client::node::{NodeReport, Role},
 };
 
@@ -56,10 +56,10 @@ pub(super) struct Candidate<'a> {
 
 impl<'a> Candidate<'a> {
     /// Reads a node's evidence; nothing for one whose data is not complete, or on its way out.
-    pub(super) fn of(now: &Situation<'a>, pod: &'a DataPod) -> Option<Self> {
+    pub(super) fn of(now: &GroupView<'a>, pod: &'a DataPod) -> Option<Self> {
         let report = pod.answer.given().filter(|report| !report.loading)?;
         let is_master = report.role == Role::Master;
-        let stays = pod.facts.may_serve(now.seen.time) && pod.ordinal < now.holders_end();
+        let stays = pod.facts.may_serve(now.observed.time) && pod.ordinal < now.holders_end();
         if !(stays || is_master) || is_syncing(report) {
             return None;
         }
@@ -88,8 +88,8 @@ impl<'a> Candidate<'a> {
     ///
     /// Who is promoted begins a stream, so one of a failover that the status has not heard of goes on from the newest on record,
     /// or names none of them. Nor does a master that was without replicas for long: that one was seen to be left behind.
-    pub(super) fn is_deposed(&self, now: &Situation<'_>) -> bool {
-        let (status, facts) = (&now.seen.status, &self.pod.facts);
+    pub(super) fn is_deposed(&self, now: &GroupView<'_>) -> bool {
+        let (status, facts) = (&now.observed.status, &self.pod.facts);
         let Some(last) = status
             .last_master
             .as_ref()
@@ -98,11 +98,11 @@ impl<'a> Candidate<'a> {
             return false;
         };
         let follows = |report: &NodeReport| facts.ip.is_some_and(|ip| report.is_in_sync_with(ip));
-        let mut pods = now.seen.data.iter();
+        let mut pods = now.observed.data.iter();
         if pods.any(|pod| pod.facts.name == last.pod && pod.answer.given().is_some_and(follows)) {
             return false;
         }
-        let was_left = |node: &DataNode| self.is_process_of(node) && !node.in_sync;
+        let was_left = |server: &DataNode| self.is_process_of(server) && !server.in_sync;
         self.place.map_or_else(
             || status.data_nodes.iter().any(was_left),
             |place| place >= 0,
@@ -110,8 +110,8 @@ impl<'a> Candidate<'a> {
     }
 
     /// Whether its server is the very process that a node of record had.
-    pub(super) fn is_process_of(&self, node: &DataNode) -> bool {
-        node.uid == self.pod.facts.uid && node.run_id.as_ref() == Some(&self.report.run_id)
+    pub(super) fn is_process_of(&self, server: &DataNode) -> bool {
+        server.uid == self.pod.facts.uid && server.run_id.as_ref() == Some(&self.report.run_id)
     }
 
     /// Which of two has more, if that can be said.
@@ -252,7 +252,7 @@ pub(super) fn is_syncing(report: &NodeReport) -> bool {
 }
 
 fn provenance(
-    now: &Situation<'_>,
+    now: &GroupView<'_>,
     pod: &DataPod,
     report: &NodeReport,
     place: Option<i64>,
@@ -284,36 +284,40 @@ fn follows_somebody(report: &NodeReport) -> bool {
 
 /// Whether it was in sync when it and the master were seen last. Of a group without a record a
 /// process that was in touch with its master is believed.
-fn was_in_sync(now: &Situation<'_>, pod: &DataPod) -> bool {
-    let recorded = &now.seen.status.data_nodes;
+fn was_in_sync(now: &GroupView<'_>, pod: &DataPod) -> bool {
+    let recorded = &now.observed.status.data_nodes;
     recorded.is_empty()
         || recorded
             .iter()
-            .any(|node| node.uid == pod.facts.uid && node.in_sync)
+            .any(|server| server.uid == pod.facts.uid && server.in_sync)
 }
 
 /// Whether a pod has the storage of one that was in sync when it and the master were seen last.
-fn was_whole(now: &Situation<'_>, pod: &DataPod) -> bool {
-    let mut recorded = now.seen.status.data_nodes.iter();
-    recorded.any(|node| node.in_sync && has_storage_of(now, pod, node))
+fn was_whole(now: &GroupView<'_>, pod: &DataPod) -> bool {
+    let mut recorded = now.observed.status.data_nodes.iter();
+    recorded.any(|server| server.in_sync && has_storage_of(now, pod, server))
 }
 
 /// Whether a pod has the name of the group's last master.
-pub(super) fn is_last_master(now: &Situation<'_>, pod: &DataPod) -> bool {
-    let last = now.seen.status.last_master.as_ref();
+pub(super) fn is_last_master(now: &GroupView<'_>, pod: &DataPod) -> bool {
+    let last = now.observed.status.last_master.as_ref();
     last.is_some_and(|last| last.pod == pod.facts.name)
 }
 
 /// Whether a pod has the storage of the group's last master: it is the same pod, or has its claim.
-pub(super) fn is_last_masters_storage(now: &Situation<'_>, pod: &DataPod) -> bool {
-    let status = &now.seen.status;
+pub(super) fn is_last_masters_storage(now: &GroupView<'_>, pod: &DataPod) -> bool {
+    let status = &now.observed.status;
     let Some(last) = &status.last_master else {
         return false;
     };
     if last.pod != pod.facts.name {
         return false;
     }
-    let Some(known) = status.data_nodes.iter().find(|node| node.pod == last.pod) else {
+    let Some(known) = status
+        .data_nodes
+        .iter()
+        .find(|server| server.pod == last.pod)
+    else {
         // Nobody wrote down which pod it was: a pod of its name with data must be it.
         return true;
     };
@@ -321,15 +325,16 @@ pub(super) fn is_last_masters_storage(now: &Situation<'_>, pod: &DataPod) -> boo
 }
 
 /// Whether a pod has the storage of a node of record: it is the same pod, or has its claim.
-pub(super) fn has_storage_of(now: &Situation<'_>, pod: &DataPod, node: &DataNode) -> bool {
-    let is_same = node.uid == pod.facts.uid || has_claim_of(now, pod, node);
-    node.pod == pod.facts.name && is_same
+pub(super) fn has_storage_of(now: &GroupView<'_>, pod: &DataPod, server: &DataNode) -> bool {
+    let is_same = server.uid == pod.facts.uid || has_claim_of(now, pod, server);
+    server.pod == pod.facts.name && is_same
 }
 
 /// Whether a pod has the claim of a node of record.
-pub(super) fn has_claim_of(now: &Situation<'_>, pod: &DataPod, node: &DataNode) -> bool {
-    let claim = now.seen.claims.get(&pod.ordinal);
-    node.claim
+pub(super) fn has_claim_of(now: &GroupView<'_>, pod: &DataPod, server: &DataNode) -> bool {
+    let claim = now.observed.claims.get(&pod.ordinal);
+    server
+        .claim
         .as_ref()
         .is_some_and(|uid| claim.is_some_and(|claim| claim.uid == *uid))
 }
@@ -337,12 +342,17 @@ pub(super) fn has_claim_of(now: &Situation<'_>, pod: &DataPod, node: &DataNode) 
 /// Where a node's stream stands in the group's history: twice the number of newer streams on record;
 /// one less for a stream that goes on from one on record. A replica that has thrown its offset away
 /// to copy a master, and never got to the end, has no place: nobody knows what it holds.
-fn place(now: &Situation<'_>, report: &NodeReport) -> Option<i64> {
+fn place(now: &GroupView<'_>, report: &NodeReport) -> Option<i64> {
     if report.role != Role::Master && !report.has_place() {
         return None;
     }
     let position = |id: &str| {
-        let found = now.seen.status.histories.iter().position(|one| one == id);
+        let found = now
+            .observed
+            .status
+            .histories
+            .iter()
+            .position(|one| one == id);
         found.and_then(|at| i64::try_from(at).ok())
     };
     let history = &report.history;

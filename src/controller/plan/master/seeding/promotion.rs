@@ -10,7 +10,7 @@ use crate::{
     controller::{
         observe::DataPod,
         plan::{
-            input::view::Situation,
+            input::view::GroupView,
             step::{Action, ApiRequest, Step},
         },
     },
@@ -27,7 +27,7 @@ pub(in crate::controller::plan) fn has_reached(report: &NodeReport, position: &P
 
 /// The servers that may become the first master.
 pub(in crate::controller::plan) fn eligible<'a>(
-    now: &Situation<'a>,
+    now: &GroupView<'a>,
     progress: &FollowStatus,
 ) -> Vec<(&'a DataPod, &'a NodeReport)> {
     let is_complete = |report: &NodeReport| {
@@ -38,8 +38,8 @@ pub(in crate::controller::plan) fn eligible<'a>(
 }
 
 /// The choice during a promotion. The ordinary rules apply once a server is, or may be, master.
-pub(super) fn choose<'a>(now: &Situation<'a>) -> Option<Choice<'a>> {
-    let status = &now.seen.status;
+pub(super) fn choose<'a>(now: &GroupView<'a>) -> Option<Choice<'a>> {
+    let status = &now.observed.status;
     let (_, progress) = under_way(status).filter(|(_, it)| it.stage == FollowStage::Promoting)?;
     let eligible = eligible(now, progress);
     let may_be_master =
@@ -49,7 +49,7 @@ pub(super) fn choose<'a>(now: &Situation<'a>) -> Option<Choice<'a>> {
     }
     // Offsets can be compared only after they have stopped moving.
     // A shard's servers cannot be detached, but the stream of its restore has ended.
-    let may_move = |it: &NodeReport| !it.is_blank() && now.wanted.shard.is_none();
+    let may_move = |it: &NodeReport| !it.is_blank() && now.desired.shard.is_none();
     if let Some((pod, _)) = eligible.iter().find(|(_, it)| may_move(it) || it.loading) {
         let why = format!("{} is still replicating or loading", pod.facts.name);
         return Some(Choice::Wait(why));
@@ -97,9 +97,9 @@ pub(super) fn choose<'a>(now: &Situation<'a>) -> Option<Choice<'a>> {
 }
 
 /// Routes clients to the first master without waiting for the next reconcile. They cannot write until then.
-pub(super) fn label_master(now: &Situation<'_>, pod: &DataPod) -> Option<Step> {
+pub(super) fn label_master(now: &GroupView<'_>, pod: &DataPod) -> Option<Step> {
     let is_first =
-        now.stage() == Some(FollowStage::Promoting) && now.seen.status.last_master.is_none();
+        now.stage() == Some(FollowStage::Promoting) && now.observed.status.last_master.is_none();
     let action = Action::Api(ApiRequest::LabelPod {
         name: pod.facts.name.clone(),
         uid: pod.facts.uid.clone(),

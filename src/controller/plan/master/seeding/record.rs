@@ -8,13 +8,13 @@
 use crate::{
     api::{DataNode, Durability, PipelineStatus},
     controller::{
-        memory::{Departure, MasterState, Memory},
         observe::DataPod,
         plan::{
-            input::view::Situation,
+            input::view::GroupView,
             master::{data_loss::began_empty, rollback},
             pods::disruption::those_who_stay_hold,
         },
+        state::{Departure, MasterState, ReconcileState},
     },
     redis_client::{history::History, node::NodeReport},
 };
@@ -23,11 +23,11 @@ use crate::{
 const HISTORIES: usize = 8;
 
 /// Keeps in mind how far those who stay have to get before those who have left count no more.
-pub(super) fn note_departure(now: &Situation<'_>, state: &mut MasterState) {
-    let recorded = now.seen.status.data_nodes.iter();
-    let gone =
-        recorded.filter(|node| now.wanted.master.durability.is_confirmed() && has_left(now, node));
-    let pods: Vec<String> = gone.map(|node| node.uid.clone()).collect();
+pub(super) fn note_departure(now: &GroupView<'_>, state: &mut MasterState) {
+    let recorded = now.observed.status.data_nodes.iter();
+    let gone = recorded
+        .filter(|server| now.desired.master.durability.is_confirmed() && has_left(now, server));
+    let pods: Vec<String> = gone.map(|server| server.uid.clone()).collect();
     let master = now.master.and_then(|pod| pod.answer.given());
     let Some(master) = master.filter(|_| !pods.is_empty() && now.master_answers()) else {
         state.departure = None;
@@ -43,25 +43,29 @@ pub(super) fn note_departure(now: &Situation<'_>, state: &mut MasterState) {
     }));
 }
 
-fn has_left(now: &Situation<'_>, node: &DataNode) -> bool {
-    let ordinal = now.wanted.names.ordinal(&node.pod);
-    let is_there = now.seen.data.iter().any(|pod| pod.facts.uid == node.uid);
+fn has_left(now: &GroupView<'_>, server: &DataNode) -> bool {
+    let ordinal = now.desired.names.ordinal(&server.pod);
+    let is_there = now
+        .observed
+        .data
+        .iter()
+        .any(|pod| pod.facts.uid == server.uid);
     !is_there && ordinal.is_none_or(|ordinal| ordinal >= now.holders_end())
 }
 
 /// Whether one who stays has yet to get what those who have left may have confirmed: a link that is up may lag by seconds.
-fn is_anybody_behind(now: &Situation<'_>, departure: &Departure) -> bool {
+fn is_anybody_behind(now: &GroupView<'_>, departure: &Departure) -> bool {
     let has_it =
         |it: &NodeReport| it.history.id == departure.history && it.offset >= departure.offset;
-    let mut staying = now.others().filter(|pod| pod.ordinal < now.wanted.data);
+    let mut staying = now.others().filter(|pod| pod.ordinal < now.desired.data);
     staying.any(|pod| !pod.answer.given().is_some_and(has_it))
 }
 
 /// Brings the record up to date.
 pub(in crate::controller::plan) fn keep(
     status: &mut PipelineStatus,
-    now: &Situation<'_>,
-    memory: &Memory,
+    now: &GroupView<'_>,
+    state: &ReconcileState,
 ) {
     let Some(master) = now
         .master
@@ -72,14 +76,14 @@ pub(in crate::controller::plan) fn keep(
     note_durability(status, now, master);
     // Who does not answer was seen last some other time, and is of record as it was then.
     for pod in now
-        .seen
+        .observed
         .data
         .iter()
         .filter(|pod| pod.answer.given().is_some())
     {
         let is_master = pod.facts.uid == master.facts.uid;
         let in_sync = is_master || now.says_in_sync(pod);
-        note_node(status, now, pod, in_sync);
+        note_server(status, now, pod, in_sync);
         note_caught_up(status, now, pod);
     }
     if rollback::is_unknown(now, master) {
@@ -89,12 +93,12 @@ pub(in crate::controller::plan) fn keep(
         note_silent(status, now, report);
     }
     // Who has left counts until all who stay have what it had: clients may have been told that it has their writes.
-    let departure = memory.master.departure.as_ref();
+    let departure = state.master.departure.as_ref();
     let is_missed =
         those_who_stay_hold(now).is_err() || departure.is_some_and(|it| is_anybody_behind(now, it));
     status
         .data_nodes
-        .retain(|node| !has_left(now, node) || is_missed);
+        .retain(|server| !has_left(now, server) || is_missed);
     if let Some(report) = master.answer.given() {
         note_history(&mut status.histories, &report.history);
         if report.keys > 0 || began_empty(now).is_some() {
@@ -104,23 +108,23 @@ pub(in crate::controller::plan) fn keep(
 }
 
 /// Leaves a pod's previous process on record, so that the next reconcile asks its agent again how that one ended.
-fn keep_run_id(status: &mut PipelineStatus, now: &Situation<'_>, pod: &DataPod) {
-    let is_its = |node: &DataNode| node.pod == pod.facts.name;
-    let before = now.seen.status.data_nodes.iter().find(|it| is_its(it));
-    if let Some((node, before)) = status
+fn keep_run_id(status: &mut PipelineStatus, now: &GroupView<'_>, pod: &DataPod) {
+    let is_its = |server: &DataNode| server.pod == pod.facts.name;
+    let before = now.observed.status.data_nodes.iter().find(|it| is_its(it));
+    if let Some((server, before)) = status
         .data_nodes
         .iter_mut()
         .find(|it| is_its(it))
         .zip(before)
     {
-        node.run_id.clone_from(&before.run_id);
+        server.run_id.clone_from(&before.run_id);
     }
 }
 
 /// Who does not answer, and does not follow the master either, lacks what that writes from now on.
-fn note_silent(status: &mut PipelineStatus, now: &Situation<'_>, master: &NodeReport) {
+fn note_silent(status: &mut PipelineStatus, now: &GroupView<'_>, master: &NodeReport) {
     let silent = now
-        .seen
+        .observed
         .data
         .iter()
         .filter(|pod| pod.answer.given().is_none());
@@ -128,33 +132,33 @@ fn note_silent(status: &mut PipelineStatus, now: &Situation<'_>, master: &NodeRe
         let ip = pod.facts.ip.map(|ip| ip.to_string());
         let mut followers = master.followers.iter();
         let follows = followers.any(|one| one.online && Some(&one.ip) == ip.as_ref());
-        let node = status
+        let server = status
             .data_nodes
             .iter_mut()
-            .find(|node| node.uid == pod.facts.uid);
-        if let Some(node) = node {
-            node.in_sync &= follows;
+            .find(|server| server.uid == pod.facts.uid);
+        if let Some(server) = server {
+            server.in_sync &= follows;
         }
     }
 }
 
 /// A pod is of record once it has been in sync, and until another of its name has.
-fn note_node(status: &mut PipelineStatus, now: &Situation<'_>, pod: &DataPod, in_sync: bool) {
+fn note_server(status: &mut PipelineStatus, now: &GroupView<'_>, pod: &DataPod, in_sync: bool) {
     let known = status
         .data_nodes
         .iter_mut()
-        .find(|node| node.pod == pod.facts.name);
+        .find(|server| server.pod == pod.facts.name);
     match known {
         Some(known) if known.uid == pod.facts.uid || in_sync => {
             // Where a server listens is known only while it is there; then it does not change.
-            if let Some(node) = node(now, pod, in_sync) {
-                *known = node;
+            if let Some(server) = server(now, pod, in_sync) {
+                *known = server;
             } else {
                 known.in_sync = in_sync;
             }
         }
         None if in_sync => {
-            status.data_nodes.extend(node(now, pod, in_sync));
+            status.data_nodes.extend(server(now, pod, in_sync));
             status
                 .data_nodes
                 .sort_by(|one, other| one.pod.cmp(&other.pod));
@@ -164,7 +168,7 @@ fn note_node(status: &mut PipelineStatus, now: &Situation<'_>, pod: &DataPod, in
 }
 
 /// What the master's log is worth, whatever the spec says when it is needed.
-fn note_durability(status: &mut PipelineStatus, now: &Situation<'_>, master: &DataPod) {
+fn note_durability(status: &mut PipelineStatus, now: &GroupView<'_>, master: &DataPod) {
     let durability = now.durability();
     let said = master
         .answer
@@ -176,33 +180,34 @@ fn note_durability(status: &mut PipelineStatus, now: &Situation<'_>, master: &Da
 }
 
 /// A link is up a moment before the replica has caught up. The Dukes see when it has.
-fn note_caught_up(status: &mut PipelineStatus, now: &Situation<'_>, pod: &DataPod) {
+fn note_caught_up(status: &mut PipelineStatus, now: &GroupView<'_>, pod: &DataPod) {
     let mut recorded = status.data_nodes.iter_mut();
-    let Some(node) = recorded.find(|node| node.uid == pod.facts.uid && is_awaited(now, node))
+    let Some(server) =
+        recorded.find(|server| server.uid == pod.facts.uid && is_awaited(now, server))
     else {
         return;
     };
     let mut known = now.agreeing_reports().flat_map(|duke| &duke.nodes);
-    if known.any(|known| known.caught_up == node.run_id) {
-        node.caught_up.clone_from(&node.run_id);
+    if known.any(|known| known.caught_up == server.run_id) {
+        server.caught_up.clone_from(&server.run_id);
     }
 }
 
 /// Whether the record has yet to say that a node's process has caught up, which it is about to.
-pub(in crate::controller::plan) fn is_awaited(now: &Situation<'_>, node: &DataNode) -> bool {
-    let is_other = node.run_id.is_some() && node.caught_up != node.run_id;
-    now.wanted.master.durability.is_confirmed() && node.in_sync && is_other
+pub(in crate::controller::plan) fn is_awaited(now: &GroupView<'_>, server: &DataNode) -> bool {
+    let is_other = server.run_id.is_some() && server.caught_up != server.run_id;
+    now.desired.master.durability.is_confirmed() && server.in_sync && is_other
 }
 
 /// A pod as the record holds it; nothing for one that has no address or node yet.
-pub(super) fn node(now: &Situation<'_>, pod: &DataPod, in_sync: bool) -> Option<DataNode> {
+pub(super) fn server(now: &GroupView<'_>, pod: &DataPod, in_sync: bool) -> Option<DataNode> {
     let claim = now
-        .seen
+        .observed
         .claims
         .get(&pod.ordinal)
         .filter(|claim| pod.facts.claim.as_ref() == Some(&claim.name));
-    let mut recorded = now.seen.status.data_nodes.iter();
-    let before = recorded.find(|node| node.pod == pod.facts.name);
+    let mut recorded = now.observed.status.data_nodes.iter();
+    let before = recorded.find(|server| server.pod == pod.facts.name);
     Some(DataNode {
         pod: pod.facts.name.clone(),
         uid: pod.facts.uid.clone(),
@@ -210,7 +215,7 @@ pub(super) fn node(now: &Situation<'_>, pod: &DataPod, in_sync: bool) -> Option<
         address: pod.address()?.to_string(),
         claim: claim.map(|claim| claim.uid.clone()),
         run_id: pod.answer.given().map(|report| report.run_id.clone()),
-        caught_up: before.and_then(|node| node.caught_up.clone()),
+        caught_up: before.and_then(|server| server.caught_up.clone()),
         in_sync,
     })
 }

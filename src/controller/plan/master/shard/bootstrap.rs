@@ -15,18 +15,18 @@ use crate::{
         shard::Shard,
     },
     controller::{
-        memory::{MasterState, lasted},
         observe::{DataPod, peer::Survey},
         plan::{
             input::{
                 mode::Change,
                 topology::{self, Server, claims, forgettable, is_behind_placeholder, is_starting},
-                view::Situation,
+                view::GroupView,
             },
             master::seeding::{PATIENCE, Seeding},
             pods::disruption::removal,
             step::{Action, ApiRequest, DukeCommand, ServerCommand, Step, Verb},
         },
+        state::{MasterState, lasted},
     },
     redis_client::{
         cluster::{ClusterNode, View},
@@ -35,8 +35,8 @@ use crate::{
 };
 
 /// Replaces a bootstrap's promotion with the steps that a shard needs, or holds the bootstrap.
-pub(crate) fn adapt(now: &Situation<'_>, state: &mut MasterState, seeding: Seeding) -> Seeding {
-    let (Some(shard), Seeding::Steps(steps)) = (&now.wanted.shard, &seeding) else {
+pub(crate) fn adapt(now: &GroupView<'_>, state: &mut MasterState, seeding: Seeding) -> Seeding {
+    let (Some(shard), Seeding::Steps(steps)) = (&now.desired.shard, &seeding) else {
         return seeding;
     };
     let mut adapted = Vec::new();
@@ -45,12 +45,12 @@ pub(crate) fn adapt(now: &Situation<'_>, state: &mut MasterState, seeding: Seedi
         // A server that is master already gets no promotion.
         if let Action::Duke(_, DukeCommand::SeedDuke { seed, .. }) = &step.action
             && !std::mem::replace(&mut is_fenced, true)
-            && let Some(master) = now.seen.data_at(seed.master.ip()).and_then(Server::of)
+            && let Some(master) = now.observed.data_at(seed.master.ip()).and_then(Server::of)
         {
             adapted.extend(fence_replicas(now, master));
             adapted.push(fence_master(now, master, seed.master));
         }
-        let Action::Server(node, ServerCommand::Promote { expected }) = &step.action else {
+        let Action::Server(server, ServerCommand::Promote { expected }) = &step.action else {
             // A starting shard's master gets its label once it has met the other shards.
             if !(matches!(step.action, Action::Api(ApiRequest::LabelPod { .. }))
                 && is_starting(now))
@@ -59,9 +59,9 @@ pub(crate) fn adapt(now: &Situation<'_>, state: &mut MasterState, seeding: Seedi
             }
             continue;
         };
-        let Some(chosen) = now.seen.data_at(node.ip()).and_then(Server::of) else {
+        let Some(chosen) = now.observed.data_at(server.ip()).and_then(Server::of) else {
             return Seeding::Waiting(format!(
-                "the server at {node} is not in Cluster mode; check spec.pipeline.command"
+                "the server at {server} is not in Cluster mode; check spec.pipeline.command"
             ));
         };
         if let Some(held) = hold(now, state, shard, chosen) {
@@ -74,21 +74,27 @@ pub(crate) fn adapt(now: &Situation<'_>, state: &mut MasterState, seeding: Seedi
         };
         is_fenced = true;
         adapted.extend(fence_replicas(now, chosen));
-        adapted.extend(promotion(now, shard, chosen, (*node, expected), &step.why));
+        adapted.extend(promotion(
+            now,
+            shard,
+            chosen,
+            (*server, expected),
+            &step.why,
+        ));
     }
     Seeding::Steps(adapted)
 }
 
 /// Why the selected server is not promoted yet.
 fn hold(
-    now: &Situation<'_>,
+    now: &GroupView<'_>,
     state: &mut MasterState,
     shard: &Shard,
     chosen: Server<'_>,
 ) -> Option<Seeding> {
     let (name, report) = (&chosen.pod.facts.name, chosen.pod.answer.given()?);
-    let is_late = lasted(state.leaderless_since, now.seen.at) >= PATIENCE;
-    let is_ordered = now.seen.order.is_some();
+    let is_late = lasted(state.leaderless_since, now.observed.at) >= PATIENCE;
+    let is_ordered = now.observed.order.is_some();
     if now.is_fresh() && !image::can_be_shard(report.product == Product::Valkey, &report.version) {
         let version = &report.version;
         return Some(Seeding::Waiting(format!(
@@ -119,12 +125,12 @@ fn hold(
 
 /// Why a promotion would take slots from another shard.
 fn conflict(
-    now: &Situation<'_>,
+    now: &GroupView<'_>,
     shard: &Shard,
     chosen: Server<'_>,
     report: &NodeReport,
 ) -> Option<String> {
-    let peers = now.seen.peers.shards.iter();
+    let peers = now.observed.peers.shards.iter();
     for (peer, (_, view)) in peers.filter_map(|it| Some((it, it.answering_master()?))) {
         let taken = &view.myself()?.slots & &shard.slots;
         if !taken.is_empty() {
@@ -145,8 +151,8 @@ fn conflict(
 }
 
 /// Waits for the other shards' servers, but only for a while: they must not keep this shard's slots unavailable.
-fn unreached(now: &Situation<'_>, is_late: bool) -> Option<String> {
-    let peers = &now.seen.peers;
+fn unreached(now: &GroupView<'_>, is_late: bool) -> Option<String> {
+    let peers = &now.observed.peers;
     if !peers.shards.is_empty() && peers.survey != Some(Survey::All) {
         return Some("the operator is asking the other shards".to_owned());
     }
@@ -159,13 +165,13 @@ fn unreached(now: &Situation<'_>, is_late: bool) -> Option<String> {
 }
 
 /// The replicas that the selected server knows, which follow it by gossip. All others return with new identities.
-fn staying<'a>(now: &Situation<'a>, chosen: Server<'_>) -> Vec<Server<'a>> {
-    let own = now.seen.data.iter().filter_map(Server::of);
+fn staying<'a>(now: &GroupView<'a>, chosen: Server<'_>) -> Vec<Server<'a>> {
+    let own = now.observed.data.iter().filter_map(Server::of);
     own.filter(|it| !it.node.is_master && chosen.view.get(&it.node.id).is_some())
         .collect()
 }
 
-fn fence_replicas(now: &Situation<'_>, chosen: Server<'_>) -> Vec<Step> {
+fn fence_replicas(now: &GroupView<'_>, chosen: Server<'_>) -> Vec<Step> {
     let fence = |replica: Server<'_>| {
         let name = &replica.pod.facts.name;
         let verb = Verb::Fence {
@@ -181,13 +187,13 @@ fn fence_replicas(now: &Situation<'_>, chosen: Server<'_>) -> Vec<Step> {
 }
 
 /// Gossip passes on what the master forgets, so its bootstrap does not wait for the other shards.
-fn fence_master(now: &Situation<'_>, master: Server<'_>, address: SocketAddr) -> Step {
+fn fence_master(now: &GroupView<'_>, master: Server<'_>, address: SocketAddr) -> Step {
     let (staying, current) = (staying(now, master), topology::identities(now));
-    let is_rival = |node: &ClusterNode| {
+    let is_rival = |server: &ClusterNode| {
         let mut known = topology::recorded(now).iter().chain(&current);
         let is_ours =
-            node.master.as_ref() == Some(&master.node.id) || known.any(|it| it.id == node.id);
-        is_ours && staying.iter().all(|it| it.node.id != node.id)
+            server.master.as_ref() == Some(&master.node.id) || known.any(|it| it.id == server.id);
+        is_ours && staying.iter().all(|it| it.node.id != server.id)
     };
     let verb = Verb::Fence {
         is_master: true,
@@ -199,7 +205,7 @@ fn fence_master(now: &Situation<'_>, master: Server<'_>, address: SocketAddr) ->
 }
 
 fn promotion(
-    now: &Situation<'_>,
+    now: &GroupView<'_>,
     shard: &Shard,
     chosen: Server<'_>,
     (address, expected): (SocketAddr, Expected),
@@ -237,15 +243,15 @@ fn promotion(
 }
 
 /// The address that the agents let their servers replicate from during a restore. A cluster refuses `REPLICAOF`.
-pub(crate) fn placeholder(now: &Situation<'_>) -> Option<SocketAddr> {
-    now.wanted.shard.as_ref()?;
+pub(crate) fn placeholder(now: &GroupView<'_>) -> Option<SocketAddr> {
+    now.desired.shard.as_ref()?;
     let is_copying = match now.stage()? {
-        FollowStage::Demoting => now.wanted.master.follow.own_store.is_none(),
+        FollowStage::Demoting => now.desired.master.follow.own_store.is_none(),
         FollowStage::Following => now.is_following(),
         FollowStage::Promoting => now.servers().all(|(_, it)| it.role != Role::Master),
         FollowStage::Pending | FollowStage::Promoted => false,
     };
-    let port = match now.wanted.config.encryption {
+    let port = match now.desired.config.encryption {
         Some(_) => REDIS_TLS_PORT,
         None => REDIS_PORT,
     };
@@ -256,7 +262,7 @@ pub(crate) fn placeholder(now: &Situation<'_>) -> Option<SocketAddr> {
 }
 
 /// Restarts the servers that are cluster members, once a user has agreed that a restore replaces their data.
-pub(crate) fn restarts(now: &Situation<'_>) -> Vec<Step> {
+pub(crate) fn restarts(now: &GroupView<'_>) -> Vec<Step> {
     let is_due = now.stage() == Some(FollowStage::Demoting) && now.may(Change::PodRemoval);
     let restart = |pod: &DataPod| {
         let why = format!("{}: it must restart to load the backup", pod.facts.name);

@@ -7,7 +7,6 @@ use std::{collections::BTreeSet, time::Duration};
 use crate::{
     api::{FollowStage, shard::Shard},
     controller::{
-        memory::{MasterState, Memory},
         observe::{
             Observation,
             peer::{Peer, Survey},
@@ -17,38 +16,43 @@ use crate::{
                 Requirements,
                 mode::Change,
                 topology::{self, Gap, Server, claims, forgettable},
-                view::Situation,
+                view::GroupView,
             },
             master::seeding,
             step::{Action, DukeCommand, Step, Verb},
         },
+        state::{MasterState, ReconcileState},
     },
     redis_client::cluster::ClusterNode,
 };
 
 /// Which servers of the other shards have to be asked before planning.
-pub(crate) fn survey(wanted: &Requirements, seen: &Observation, memory: &Memory) -> Option<Survey> {
-    wanted.shard.as_ref()?;
+pub(crate) fn survey(
+    desired: &Requirements,
+    observed: &Observation,
+    state: &ReconcileState,
+) -> Option<Survey> {
+    desired.shard.as_ref()?;
     // Applications wait for a standby's first master, so its bootstrap does not spend a reconcile on asking.
-    let mut standby = seen.status.standby.iter();
-    let is_urgent =
-        standby.any(|it| it.stage == FollowStage::Promoting) && seen.status.last_master.is_none();
-    if memory.master.awaits_survey || is_urgent {
+    let mut standby = observed.status.standby.iter();
+    let is_urgent = standby.any(|it| it.stage == FollowStage::Promoting)
+        && observed.status.last_master.is_none();
+    if state.master.awaits_survey || is_urgent {
         return Some(Survey::All);
     }
-    let members = topology::members(&Situation::of(wanted, seen));
+    let members = topology::members(&GroupView::of(desired, observed));
     let master = members.first()?;
-    let mut others = seen.peers.shards.iter().filter_map(Peer::master_id);
-    let is_new = |it: &Server<'_>| !memory.master.joined.contains(&it.node.id);
+    let mut others = observed.peers.shards.iter().filter_map(Peer::master_id);
+    let is_new = |it: &Server<'_>| !state.master.joined.contains(&it.node.id);
     let is_due = members.iter().any(is_new) || others.any(|id| master.view.get(id).is_none());
     is_due.then_some(Survey::Masters)
 }
 
 /// Notes which identities every other master knows, so that those are not asked again.
-pub(crate) fn remember(now: &Situation<'_>, state: &mut MasterState) {
+pub(crate) fn remember(now: &GroupView<'_>, state: &mut MasterState) {
     // A bootstrap that is still due asks again.
     state.awaits_survey = false;
-    let peers = &now.seen.peers;
+    let peers = &now.observed.peers;
     if peers.survey.is_none() {
         return;
     }
@@ -61,8 +65,8 @@ pub(crate) fn remember(now: &Situation<'_>, state: &mut MasterState) {
 }
 
 /// Gives the slots to every Duke that has an older version.
-pub(crate) fn slot_steps(now: &Situation<'_>) -> Vec<Step> {
-    let shard = now.wanted.shard.as_ref();
+pub(crate) fn slot_steps(now: &GroupView<'_>) -> Vec<Step> {
+    let shard = now.desired.shard.as_ref();
     let Some(shard) = shard.filter(|_| now.may(Change::Membership)) else {
         return Vec::new();
     };
@@ -88,10 +92,10 @@ pub(crate) fn pause(steps: &[Step], usual: Duration) -> Duration {
 }
 
 /// The commands that connect the shard with the others and remove dead identities.
-pub(crate) fn steps(now: &Situation<'_>) -> Vec<Step> {
+pub(crate) fn steps(now: &GroupView<'_>) -> Vec<Step> {
     let is_settled =
         now.may(Change::Membership) && !now.is_failing_over() && !seeding::is_needed(now);
-    let found = now.wanted.shard.as_ref().zip(topology::master(now));
+    let found = now.desired.shard.as_ref().zip(topology::master(now));
     let Some((shard, master)) = found.filter(|_| is_settled) else {
         return Vec::new();
     };
@@ -110,7 +114,7 @@ pub(crate) fn steps(now: &Situation<'_>) -> Vec<Step> {
 }
 
 /// Forgets the slotless identities that no shard lists. Gossip passes that on.
-fn forget_dead(now: &Situation<'_>) -> Vec<Step> {
+fn forget_dead(now: &GroupView<'_>) -> Vec<Step> {
     let own = topology::identities(now);
     let is_dead = |node: &ClusterNode| {
         // A new server of another shard may not be in that shard's status yet, but it responds.
@@ -132,7 +136,7 @@ fn forget_dead(now: &Situation<'_>) -> Vec<Step> {
 }
 
 /// Forgets former masters of this shard on the servers that do not know the present one.
-fn forget_rivals(now: &Situation<'_>, shard: &Shard, master: Server<'_>) -> Vec<Step> {
+fn forget_rivals(now: &GroupView<'_>, shard: &Shard, master: Server<'_>) -> Vec<Step> {
     topology::peer_views(now)
         .filter(|(_, _, view)| view.get(&master.node.id).is_none())
         .filter_map(|(peer, server, view)| {
@@ -148,7 +152,7 @@ fn forget_rivals(now: &Situation<'_>, shard: &Shard, master: Server<'_>) -> Vec<
 }
 
 /// Introduces members to the masters that hold no surplus slots. Replicas wait until their master is known.
-fn meet(now: &Situation<'_>) -> Vec<Step> {
+fn meet(now: &GroupView<'_>) -> Vec<Step> {
     let gaps = topology::gaps(now);
     let unmet = gaps.iter().filter(|gap| gap.own.node.is_master);
     let unmet: BTreeSet<&str> = unmet.map(|gap| gap.peer.name.as_str()).collect();

@@ -9,15 +9,15 @@ use std::time::Duration;
 use crate::{
     api::{ConditionType, Reason, Slots, Verdict},
     controller::{
-        memory::{MasterState, lasted},
         plan::{
             input::{
                 topology::{self, Server, is_starting},
-                view::Situation,
+                view::GroupView,
             },
             master::roles,
             step::Step,
         },
+        state::{MasterState, lasted},
     },
     render::announcement::{BY_IP, ENDPOINT_TYPE},
 };
@@ -26,7 +26,7 @@ use crate::{
 const PATIENCE: Duration = Duration::from_mins(1);
 
 /// The steps that set the role labels. A starting shard's data pods have none.
-pub(crate) fn label(now: &Situation<'_>, state: &mut MasterState) -> Vec<Step> {
+pub(crate) fn label(now: &GroupView<'_>, state: &mut MasterState) -> Vec<Step> {
     if !is_starting(now) {
         state.joining_since = None;
         return roles::label(now);
@@ -35,13 +35,13 @@ pub(crate) fn label(now: &Situation<'_>, state: &mut MasterState) -> Vec<Step> {
     // A missed reply does not restart the wait. A shard that is loading its data does, because it is about to join.
     let lives =
         roles::master_pod(now).is_some_and(|it| it.facts.is_living() && !roles::says_otherwise(it));
-    let awaits_peer = now.seen.peers.shards.iter().any(|it| it.is_loading);
+    let awaits_peer = now.observed.peers.shards.iter().any(|it| it.is_loading);
     let since = state.joining_since.filter(|_| lives && !awaits_peer);
-    state.joining_since = since.or_else(|| master.map(|_| now.seen.at));
+    state.joining_since = since.or_else(|| master.map(|_| now.observed.at));
     let is_complete = master.is_some() && shortcoming(now).is_none();
     // Pods that are all being deleted can still hand over to each other.
-    let is_ending = now.seen.data.iter().all(|it| it.facts.terminating);
-    if is_complete || is_ending || lasted(state.joining_since, now.seen.at) >= PATIENCE {
+    let is_ending = now.observed.data.iter().all(|it| it.facts.terminating);
+    if is_complete || is_ending || lasted(state.joining_since, now.observed.at) >= PATIENCE {
         roles::label(now)
     } else {
         roles::withhold(now)
@@ -49,7 +49,7 @@ pub(crate) fn label(now: &Situation<'_>, state: &mut MasterState) -> Vec<Step> {
 }
 
 /// Why a starting shard's master is not in its Services yet.
-pub(crate) fn finding(now: &Situation<'_>) -> Option<Verdict> {
+pub(crate) fn finding(now: &GroupView<'_>) -> Option<Verdict> {
     let why = is_starting(now).then(|| shortcoming(now))??;
     let seconds = PATIENCE.as_secs();
     let message = format!(
@@ -60,8 +60,9 @@ pub(crate) fn finding(now: &Situation<'_>) -> Option<Verdict> {
 }
 
 /// What a client would miss in the slot map of one of the servers.
-fn shortcoming(now: &Situation<'_>) -> Option<String> {
-    let has_names = now.wanted.discovery.hostnames.is_some() && now.seen.status.discovery.is_some();
+fn shortcoming(now: &GroupView<'_>) -> Option<String> {
+    let has_names =
+        now.desired.discovery.hostnames.is_some() && now.observed.status.discovery.is_some();
     now.servers().find_map(|(pod, report)| {
         let (name, view) = (&pod.facts.name, Server::of(pod)?.view);
         let nodes = || view.nodes.iter().filter(|it| !it.is_failing);

@@ -4,7 +4,7 @@ use super::{TIME_TO_SAVE, is_volume_leaving, saves};
 use crate::{
     controller::{
         observe::{DataPod, MainContainer},
-        plan::{config::config_file, input::view::Situation, pods::shard, step::Removal},
+        plan::{config::config_file, input::view::GroupView, pods::shard, step::Removal},
     },
     redis_client::node::LastSave,
 };
@@ -22,17 +22,17 @@ pub(in crate::controller::plan) fn has_to_save(pod: &DataPod) -> bool {
 ///
 /// # Errors
 /// Why not, with the remedy.
-pub(in crate::controller::plan) fn may_lose_all(now: &Situation<'_>) -> Result<(), String> {
+pub(in crate::controller::plan) fn may_lose_all(now: &GroupView<'_>) -> Result<(), String> {
     shard::no_open_step(now)?;
-    for pod in &now.seen.data {
+    for pod in &now.observed.data {
         if pod.facts.claim.is_none() || is_volume_leaving(now, pod) {
             return Err(format!("{} has yet to move to a new PVC", pod.facts.name));
         }
     }
-    if !now.wanted.pods.persists {
+    if !now.desired.pods.persists {
         return Err("the servers save no data; enable save or appendonly".to_owned());
     }
-    for pod in now.seen.data.iter().filter(|pod| has_to_save(pod)) {
+    for pod in now.observed.data.iter().filter(|pod| has_to_save(pod)) {
         let name = &pod.facts.name;
         let Some(report) = pod.answer.given() else {
             return Err(format!("{name} does not respond"));

@@ -9,7 +9,7 @@ use jiff::SignedDuration;
 use super::size::Size;
 use crate::controller::{
     observe::ResizeFacts,
-    plan::{input::view::Situation, pods::storage::spelled},
+    plan::{input::view::GroupView, pods::storage::spelled},
 };
 
 /// How long a node has to make room for a resize.
@@ -19,19 +19,24 @@ const PODS_MIN: u16 = 3;
 
 /// Whether to replace a pod whose resize is stuck, or else the advice. `is_last` is whether all other running pods have grown.
 pub(super) fn may_replace(
-    now: &Situation<'_>,
+    now: &GroupView<'_>,
     (name, resize): (&str, &ResizeFacts),
     target: Size,
     is_last: bool,
 ) -> Result<(), String> {
-    let ready = now.seen.data.iter().filter(|pod| pod.facts.ready).count();
-    let is_late = |since| now.seen.time.duration_since(since) >= PATIENCE;
-    let borrows = now.wanted.pods.one_pod.is_some();
-    let remedy = if is_last && !borrows && now.wanted.data < PODS_MIN {
+    let ready = now
+        .observed
+        .data
+        .iter()
+        .filter(|pod| pod.facts.ready)
+        .count();
+    let is_late = |since| now.observed.time.duration_since(since) >= PATIENCE;
+    let borrows = now.desired.pods.one_pod.is_some();
+    let remedy = if is_last && !borrows && now.desired.data < PODS_MIN {
         format!(
             "set spec.pipeline.replicas to {PODS_MIN}, so that the operator can replace the pod"
         )
-    } else if !is_last || borrows || ready < usize::from(now.wanted.data) {
+    } else if !is_last || borrows || ready < usize::from(now.desired.data) {
         format!(
             "set spec.pipeline.resources.limits.memory to {} and raise the request with it. That replaces the pods, so \
              other nodes or an autoscaler must have room for them",
@@ -54,14 +59,14 @@ pub(super) fn may_replace(
 }
 
 /// Explains a pod that cannot start with a limit above the spec's.
-pub(super) fn unplaced(now: &Situation<'_>, size: Size) -> Option<String> {
+pub(super) fn unplaced(now: &GroupView<'_>, size: Size) -> Option<String> {
     let limit = spelled(size.grown()?);
-    let mut pods = now.seen.data.iter().map(|pod| &pod.facts);
+    let mut pods = now.observed.data.iter().map(|pod| &pod.facts);
     let lacks_memory = |why: &String| why.contains("Insufficient memory");
     let pending =
         pods.find(|it| it.node.is_none() && it.trouble.as_ref().is_some_and(lacks_memory));
-    let is_rejected = now.seen.data.len() < usize::from(now.wanted.data)
-        && now.seen.warnings.iter().any(|it| it.contains("memory"));
+    let is_rejected = now.observed.data.len() < usize::from(now.desired.data)
+        && now.observed.warnings.iter().any(|it| it.contains("memory"));
     let (problem, remedy) = match pending {
         Some(pod) => (
             format!("no node has room for {}", pod.name),

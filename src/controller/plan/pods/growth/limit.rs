@@ -11,17 +11,17 @@ use super::{
 use crate::{
     api::{ConditionType, Reason, ResizePolicy},
     controller::{
-        memory::{Outcomes, PodsState},
         observe::DataPod,
         plan::{
             input::{
                 mode::{Activity, Change},
                 remedy::adapted,
-                view::Situation,
+                view::GroupView,
             },
             pods::{resize, storage::spelled, successor},
             step::{ApiRequest, Step, Target},
         },
+        state::{Outcomes, PodsState},
     },
     kubernetes::admission::Obstacle,
 };
@@ -32,7 +32,7 @@ const STILL_FULL_PERCENT: u64 = 65;
 const EVICTS: &str = ". Meanwhile, the master evicts keys";
 
 pub(super) fn plan(
-    now: &Situation<'_>,
+    now: &GroupView<'_>,
     size: Option<Size>,
     is_rewritten: bool,
     state: &mut PodsState,
@@ -42,7 +42,7 @@ pub(super) fn plan(
     if now.mode().activity == Activity::Hibernating {
         return;
     }
-    let live = now.seen.stateful_set(&now.wanted.names);
+    let live = now.observed.stateful_set(&now.desired.names);
     let is_settled =
         !is_rewritten && size.is_none_or(|it| live.and_then(size::limit_of) == Some(it.limit));
     let eviction = size.and_then(|it| measure(now, it, state));
@@ -89,7 +89,11 @@ pub(super) fn plan(
         growth.findings.push((Reason::GrowthLimitReached, message));
     }
     if is_settled && now.may(Change::RollingUpdate) {
-        let marked = now.seen.data.iter().filter(|pod| resize::is_growing(pod));
+        let marked = now
+            .observed
+            .data
+            .iter()
+            .filter(|pod| resize::is_growing(pod));
         growth.steps.extend(marked.map(|pod| {
             let finish = |it| ApiRequest::FinishResize(it, pod.facts.revision.clone());
             step(pod, finish, "needs no further memory")
@@ -98,11 +102,16 @@ pub(super) fn plan(
 }
 
 /// Notes the master's use of memory. Returns a message if it has recently evicted keys below the bound.
-fn measure(now: &Situation<'_>, size: Size, state: &mut PodsState) -> Option<String> {
-    let (fill, at) = (&mut state.fill, now.seen.at);
+fn measure(now: &GroupView<'_>, size: Size, state: &mut PodsState) -> Option<String> {
+    let (fill, at) = (&mut state.fill, now.observed.at);
     let master = now.master.filter(|_| now.master_answers());
     if let Some(report) = master.and_then(|it| it.answer.given()) {
-        fill.update(report, size.max_memory(now)?, now.seen.spec_generation, at);
+        fill.update(
+            report,
+            size.max_memory(now)?,
+            now.observed.spec_generation,
+            at,
+        );
     }
     let most = size.with_limit(size.bound).max_memory(now)?;
     fill.has_evicted_below(most, at).then(|| {
@@ -118,15 +127,15 @@ fn measure(now: &Situation<'_>, size: Size, state: &mut PodsState) -> Option<Str
 }
 
 /// Whether a server needs more memory now or soon, or else why the spec rules growth out.
-fn is_full(now: &Situation<'_>, size: Size, state: &PodsState) -> Result<bool, &'static str> {
-    if now.wanted.pods.lifecycle.resize_policy == ResizePolicy::Restart {
+fn is_full(now: &GroupView<'_>, size: Size, state: &PodsState) -> Result<bool, &'static str> {
+    if now.desired.pods.lifecycle.resize_policy == ResizePolicy::Restart {
         return Err("that needs an in-place resize; remove spec.pipeline.resizePolicy");
     }
     // A server's own `maxmemory` lags behind a step, and would cause a second one.
     let max_memory = size.max_memory(now).ok_or(
         "maxmemory does not follow the limit; remove the maxmemory directive, or a maxMemoryPercent of 0",
     )?;
-    let percent = if is_reported(now) || now.seen.data.iter().any(resize::is_growing) {
+    let percent = if is_reported(now) || now.observed.data.iter().any(resize::is_growing) {
         STILL_FULL_PERCENT
     } else {
         FULL_PERCENT
@@ -137,20 +146,20 @@ fn is_full(now: &Situation<'_>, size: Size, state: &PodsState) -> Result<bool, &
         .servers()
         .filter(|(pod, it)| is_judged(pod) && !it.loading);
     let used = servers.map(|(_, it)| it.usage.counted.max(it.usage.dataset));
-    let fills_fast = size.limit < size.bound && state.fill.threatens(max_memory, now.seen.at);
+    let fills_fast = size.limit < size.bound && state.fill.threatens(max_memory, now.observed.at);
     Ok(fills_fast || used.max() >= Some(max_memory / 100 * percent))
 }
 
 /// Plans the next requests towards `target`, or records it when all running pods have it. The error is an obstacle.
 fn grow(
-    now: &Situation<'_>,
+    now: &GroupView<'_>,
     target: Size,
     state: &mut PodsState,
     outcomes: &Outcomes,
     growth: &mut Growth,
 ) -> Result<(), String> {
     let pods = || {
-        let all = now.seen.data.iter();
+        let all = now.observed.data.iter();
         all.filter(|pod| resize::is_resizable(now, pod))
     };
     if pods().next().is_none() || pods().any(resize::is_marked) {
@@ -208,16 +217,19 @@ fn grow(
 
 /// Whether a dry run has shown that all pods fit into the namespace at the new size, and could be recreated with it.
 fn is_admitted(
-    now: &Situation<'_>,
+    now: &GroupView<'_>,
     target: Size,
     state: &mut PodsState,
     steps: &mut Vec<Step>,
 ) -> Result<bool, String> {
-    let trial = now.seen.stateful_set(&now.wanted.names).and_then(|live| {
-        let mut set = live.clone();
-        target.apply(&mut set);
-        successor::of_data(now, &set, format!("growth to {}", target.limit))
-    });
+    let trial = now
+        .observed
+        .stateful_set(&now.desired.names)
+        .and_then(|live| {
+            let mut set = live.clone();
+            target.apply(&mut set);
+            successor::of_data(now, &set, format!("growth to {}", target.limit))
+        });
     let Some(trial) = trial else {
         return Ok(false);
     };
@@ -238,11 +250,11 @@ fn blocked_prefix(target: Size) -> String {
 }
 
 /// The obstacle to `target` in the status, unless that is a pause.
-fn reported_obstacle(now: &Situation<'_>, target: Size) -> Option<String> {
-    let reported = ConditionType::Maintained.find(&now.seen.status.conditions)?;
+fn reported_obstacle(now: &GroupView<'_>, target: Size) -> Option<String> {
+    let reported = ConditionType::Maintained.find(&now.observed.status.conditions)?;
     let why = reported.message.strip_prefix(&blocked_prefix(target))?;
     let why = why.strip_suffix(EVICTS).unwrap_or(why);
-    (adapted(now.wanted, why) != adapted(now.wanted, PAUSED)).then(|| why.to_owned())
+    (adapted(now.desired, why) != adapted(now.desired, PAUSED)).then(|| why.to_owned())
 }
 
 fn step(pod: &DataPod, request: impl FnOnce(Target) -> ApiRequest, why: &str) -> Step {

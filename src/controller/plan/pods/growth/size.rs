@@ -24,7 +24,7 @@ use crate::{
         quantity,
     },
     controller::plan::{
-        input::view::Situation,
+        input::view::GroupView,
         pods::storage::spelled,
         step::{ApiRequest, Step, Target},
     },
@@ -50,18 +50,18 @@ pub(crate) struct Size {
 impl Size {
     /// `now` must have the spec's own limit. `restored` reads what a restore has found in its store.
     pub(crate) fn of(
-        now: &Situation<'_>,
-        restored: fn(&Situation<'_>) -> Option<restore::Status>,
+        now: &GroupView<'_>,
+        restored: fn(&GroupView<'_>) -> Option<restore::Status>,
     ) -> Option<Self> {
         let (bound, spec) = (
             bytes(bounds(now)?.memory.as_ref())?,
-            now.wanted.config.sizing.as_ref()?,
+            now.desired.config.sizing.as_ref()?,
         );
         let spec_limit = spec.limit?;
-        let live = now.seen.stateful_set(&now.wanted.names);
+        let live = now.observed.stateful_set(&now.desired.names);
         let is_new = live.is_none();
-        let status = now.seen.status.maintenance.as_ref();
-        let claims = now.seen.claims.values();
+        let status = now.observed.status.maintenance.as_ref();
+        let claims = now.observed.claims.values();
         // Without a master, the PVCs may hold data that needs a limit which an edit has dropped.
         let is_unloaded = is_new || !now.master_answers();
         let recorded = claims
@@ -71,11 +71,11 @@ impl Size {
             .chain(applied(now))
             .max()
             .filter(|it| *it > spec_limit);
-        let initial = now.wanted.maintenance.initial_memory;
+        let initial = now.desired.maintenance.initial_memory;
         let initial = initial.filter(|it| *it > spec_limit);
-        let is_first = is_new && now.seen.data.is_empty();
+        let is_first = is_new && now.observed.data.is_empty();
         let is_restore = matches!(
-            now.wanted.master.follow.origin.as_deref(),
+            now.desired.master.follow.origin.as_deref(),
             Some(Origin::Restore(..))
         );
         let was_provisional = is_restore && applied(now).is_some_and(|it| it <= spec_limit);
@@ -102,7 +102,7 @@ impl Size {
     }
 
     /// The limit that the group would grow to with a backup's data. The store does not record what archived writes add to that.
-    fn for_backup(mut self, now: &Situation<'_>, found: &restore::Status) -> Option<u64> {
+    fn for_backup(mut self, now: &GroupView<'_>, found: &restore::Status) -> Option<u64> {
         let backup = found.backup.as_ref();
         let backup = backup.filter(|it| it.used_memory > 0 && found.total_bytes <= it.bytes)?;
         while self.limit < self.bound
@@ -120,8 +120,8 @@ impl Size {
     }
 
     /// `maxmemory` at this limit, if the operator derives it.
-    pub(super) fn max_memory(self, now: &Situation<'_>) -> Option<u64> {
-        now.wanted.config.sizing.as_ref()?.max_memory(self.limit)
+    pub(super) fn max_memory(self, now: &GroupView<'_>) -> Option<u64> {
+        now.desired.config.sizing.as_ref()?.max_memory(self.limit)
     }
 
     /// The limit for the status, if it lasts and is above the spec's.
@@ -221,16 +221,16 @@ pub(super) fn limit_of(set: &StatefulSet) -> Option<u64> {
 }
 
 /// The grown limit of the live StatefulSet.
-pub(super) fn applied(now: &Situation<'_>) -> Option<u64> {
-    let live = now.seen.stateful_set(&now.wanted.names)?;
+pub(super) fn applied(now: &GroupView<'_>) -> Option<u64> {
+    let live = now.observed.stateful_set(&now.desired.names)?;
     bytes(live.annotations().get(label::GROWN_MEMORY))
 }
 
 /// Copies the StatefulSet's record to the PVCs. It lowers theirs only once a master has loaded the data.
-pub(super) fn record_on_claims(now: &Situation<'_>) -> Vec<Step> {
+pub(super) fn record_on_claims(now: &GroupView<'_>) -> Vec<Step> {
     let size = applied(now);
-    let may_lower = now.master_answers() && now.seen.stateful_set(&now.wanted.names).is_some();
-    let claims = now.seen.claims.values();
+    let may_lower = now.master_answers() && now.observed.stateful_set(&now.desired.names).is_some();
+    let claims = now.observed.claims.values();
     claims
         .filter(|it| it.volume.has_template_name && !it.leaving)
         .filter(|it| it.volume.grown_memory < size || (may_lower && it.volume.grown_memory > size))

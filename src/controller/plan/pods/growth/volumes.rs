@@ -6,27 +6,27 @@ use super::{Growth, PAUSED, bounds, is_reported, refusal};
 use crate::{
     api::{Reason, maintenance::growth::bytes},
     controller::{
-        memory::{Observations, Outcomes},
         observe::{ClaimFacts, DataPod},
         plan::{
-            input::{mode::Change, view::Situation},
+            input::{mode::Change, view::GroupView},
             pods::storage::{self, ONLINE_EXPANSION, spelled},
             step::{ApiRequest, Target},
         },
+        state::{Observations, Outcomes},
     },
 };
 
 const GIB: u64 = 1 << 30;
 
 pub(super) fn plan(
-    now: &Situation<'_>,
+    now: &GroupView<'_>,
     backup_bytes: Option<u64>,
     observations: &Observations,
     outcomes: &Outcomes,
     growth: &mut Growth,
 ) {
     let bound = bounds(now).and_then(|it| bytes(it.storage.as_ref()));
-    let Some((bound, spec)) = bound.zip(storage::wanted_size(now)) else {
+    let Some((bound, spec)) = bound.zip(storage::desired_size(now)) else {
         return;
     };
     // A PVC below the spec's size is unbound, or is being expanded for the user.
@@ -47,7 +47,7 @@ pub(super) fn plan(
     let is_settled = claims
         .iter()
         .all(|it| !is_expanding(it) && size_of(it) >= Some(target));
-    let pods = now.seen.data.iter();
+    let pods = now.observed.data.iter();
     let short = pods
         .filter_map(|pod| short_capacity(now, pod, observations))
         .min();
@@ -95,7 +95,7 @@ fn next_size(size: u64) -> u64 {
 }
 
 /// The capacity of a pod's PVC, if its free space is less than twice what a snapshot or AOF rewrite needs, or than a fifth.
-fn short_capacity(now: &Situation<'_>, pod: &DataPod, observations: &Observations) -> Option<u64> {
+fn short_capacity(now: &GroupView<'_>, pod: &DataPod, observations: &Observations) -> Option<u64> {
     let capacity = storage::claim_of(now, pod)?.volume.capacity?;
     let (disk, report) = observations.incidents.disk(pod).zip(pod.answer.given())?;
     // Otherwise the agent's reading predates the last expansion, or the volume is a directory on a shared disk.
@@ -106,7 +106,7 @@ fn short_capacity(now: &Situation<'_>, pod: &DataPod, observations: &Observation
     (is_own && disk.available_bytes < needed + margin).then_some(capacity)
 }
 
-fn driver_obstacle(now: &Situation<'_>, claim: &ClaimFacts) -> Option<String> {
+fn driver_obstacle(now: &GroupView<'_>, claim: &ClaimFacts) -> Option<String> {
     if let Some(error) = &claim.volume.error {
         return Some(format!(
             "the storage driver reports: {}",
@@ -114,10 +114,10 @@ fn driver_obstacle(now: &Situation<'_>, claim: &ClaimFacts) -> Option<String> {
         ));
     }
     let since = claim.volume.awaits_mount_since?;
-    (now.seen.time.duration_since(since) >= ONLINE_EXPANSION).then(|| {
+    (now.observed.time.duration_since(since) >= ONLINE_EXPANSION).then(|| {
         format!(
             "its file system grows only when it is mounted again; run kubectl pipeline restart {}",
-            now.wanted.names.pipeline()
+            now.desired.names.pipeline()
         )
     })
 }

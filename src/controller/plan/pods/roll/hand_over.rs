@@ -4,13 +4,13 @@ use std::{net::SocketAddr, time::Duration};
 
 use crate::{
     controller::{
-        memory::{Memory, Outcomes, lasted},
         observe::DataPod,
         plan::{
-            input::view::Situation,
+            input::view::GroupView,
             pods::divergence,
             step::{Action, DukeCommand, Step},
         },
+        state::{Outcomes, ReconcileState, lasted},
     },
     kubernetes::backoff,
 };
@@ -23,13 +23,13 @@ const ATTEMPTS_TOLD: u32 = 3;
 
 /// Why a master that is in no hurry is not moved again yet: each attempt holds its clients' writes, so that the pauses grow.
 #[must_use]
-pub fn pause(now: &Situation<'_>, master: &DataPod, memory: &Memory) -> Option<String> {
-    let last = memory
+pub fn pause(now: &GroupView<'_>, master: &DataPod, state: &ReconcileState) -> Option<String> {
+    let last = state
         .outcomes
         .accepted_move
         .as_ref()
         .filter(|last| Some(last.from) == master.address())?;
-    let passed = lasted(Some(last.at), now.seen.at);
+    let passed = lasted(Some(last.at), now.observed.at);
     if passed >= backoff::pause((FAILOVER_PAUSE, backoff::LONGEST), last.attempts, 0) {
         return None;
     }
@@ -51,7 +51,7 @@ pub fn pause(now: &Situation<'_>, master: &DataPod, memory: &Memory) -> Option<S
 /// # Errors
 /// What has to happen first, as a sentence for the status; above all, that the master is being moved already.
 pub fn hand_over(
-    now: &Situation<'_>,
+    now: &GroupView<'_>,
     master: &DataPod,
     to: Option<SocketAddr>,
     outcomes: &Outcomes,
@@ -69,13 +69,13 @@ pub fn hand_over(
 
 /// The same for a master of this name and address, whose pod may be gone.
 pub(in crate::controller::plan) fn request(
-    now: &Situation<'_>,
+    now: &GroupView<'_>,
     (name, address): (&str, Option<SocketAddr>),
     to: Option<SocketAddr>,
     outcomes: &Outcomes,
     why: &str,
 ) -> Result<Step, String> {
-    let asked = lasted(outcomes.failover_asked, now.seen.at);
+    let asked = lasted(outcomes.failover_asked, now.observed.at);
     if now.is_failing_over() || (outcomes.failover_asked.is_some() && asked < FAILOVER_PAUSE) {
         return Err(format!("a switchover from {name} is in progress"));
     }

@@ -16,7 +16,7 @@ use crate::{
     controller::plan::{
         input::{
             mode::Change,
-            view::{Situation, current_revision},
+            view::{GroupView, current_revision},
         },
         pods::disruption::those_who_stay_hold,
         step::{ApiRequest, Step, Target},
@@ -44,31 +44,31 @@ fn differs(one: &PersistentVolumeClaim, other: &PersistentVolumeClaim) -> bool {
     drift::difference(&one, &other).is_some() || drift::difference(&other, &one).is_some()
 }
 
-/// The StatefulSet to apply instead of `wanted`, if the spec has changed the claim template.
+/// The StatefulSet to apply instead of `desired`, if the spec has changed the claim template.
 pub(in crate::controller::plan) fn interim(
-    now: &Situation<'_>,
-    wanted: &StatefulSet,
+    now: &GroupView<'_>,
+    desired: &StatefulSet,
 ) -> Option<StatefulSet> {
-    let live = now.seen.stateful_set(&now.wanted.names)?;
-    let Some(next) = claim(wanted) else {
-        let is_unused = now.seen.claims.values().all(|it| it.volume.is_blank);
+    let live = now.observed.stateful_set(&now.desired.names)?;
+    let Some(next) = claim(desired) else {
+        let is_unused = now.observed.claims.values().all(|it| it.volume.is_blank);
         let present = claim(live).filter(|_| is_unused);
-        return present.map(|it| with_claim(wanted, Some(it)));
+        return present.map(|it| with_claim(desired, Some(it)));
     };
     // A difference without a change of the spec comes from admission, which would cause it again.
     let made_for = live.annotations().get(label::MADE_FOR)?;
-    let is_changed = wanted.annotations().get(label::MADE_FOR) != Some(made_for)
+    let is_changed = desired.annotations().get(label::MADE_FOR) != Some(made_for)
         || live.annotations().contains_key(label::OUTDATED_CLAIMS);
     let is_replaceable =
         |it: &PersistentVolumeClaim| it.metadata.name == next.metadata.name && differs(it, next);
     if !is_changed || !claim(live).is_none_or(is_replaceable) {
         return None;
     }
-    let mut interim = with_claim(wanted, claim(live));
+    let mut interim = with_claim(desired, claim(live));
     if claim(live).is_none() {
         // The pods keep their template, unless the spec may contain the fix for a broken one.
         if now
-            .seen
+            .observed
             .data
             .iter()
             .all(|pod| pod.facts.ready || pod.facts.trouble.is_none())
@@ -86,8 +86,8 @@ pub(in crate::controller::plan) fn interim(
     Some(interim)
 }
 
-fn with_claim(wanted: &StatefulSet, present: Option<&PersistentVolumeClaim>) -> StatefulSet {
-    let mut interim = wanted.clone();
+fn with_claim(desired: &StatefulSet, present: Option<&PersistentVolumeClaim>) -> StatefulSet {
+    let mut interim = desired.clone();
     let annotations = interim.annotations_mut();
     annotations.insert(label::OUTDATED_CLAIMS.to_owned(), "true".to_owned());
     interim.spec.volume_claim_templates = present.map(|claim| vec![claim.clone()]);
@@ -96,12 +96,12 @@ fn with_claim(wanted: &StatefulSet, present: Option<&PersistentVolumeClaim>) -> 
 }
 
 /// Deletes the PVCs that never got a volume, after a change to `emptyDir`. The deletion fails if one has been bound meanwhile.
-pub(in crate::controller::plan) fn unused_claims(now: &Situation<'_>) -> Vec<Step> {
-    let live = now.seen.stateful_set(&now.wanted.names);
-    let is_changed = now.wanted.pods.lifecycle.volume_size.is_none()
+pub(in crate::controller::plan) fn unused_claims(now: &GroupView<'_>) -> Vec<Step> {
+    let live = now.observed.stateful_set(&now.desired.names);
+    let is_changed = now.desired.pods.lifecycle.volume_size.is_none()
         && live.is_some_and(|it| claim(it).is_none())
         && now.may(Change::RollingUpdate);
-    let claims = now.seen.claims.values();
+    let claims = now.observed.claims.values();
     claims
         .filter(|it| is_changed && it.volume.is_blank && !it.inherited && !it.leaving)
         .map(|it| {
@@ -116,9 +116,9 @@ pub(in crate::controller::plan) fn unused_claims(now: &Situation<'_>) -> Vec<Ste
 }
 
 /// The class in the live claim template. The status keeps it while the StatefulSet does not exist.
-pub(in crate::controller::plan) fn last_class(now: &Situation<'_>) -> Option<String> {
-    let Some(live) = now.seen.stateful_set(&now.wanted.names) else {
-        return now.seen.status.template_storage_class.clone();
+pub(in crate::controller::plan) fn last_class(now: &GroupView<'_>) -> Option<String> {
+    let Some(live) = now.observed.stateful_set(&now.desired.names) else {
+        return now.observed.status.template_storage_class.clone();
     };
     claim(live).map(|_| class(live).cloned().unwrap_or_default())
 }
@@ -126,22 +126,22 @@ pub(in crate::controller::plan) fn last_class(now: &Situation<'_>) -> Option<Str
 /// The class that PVCs are moved to. The status records it until all have it, because
 /// the recreated StatefulSet shows no trace of the change.
 pub(in crate::controller::plan) fn target_class(
-    now: &Situation<'_>,
+    now: &GroupView<'_>,
     is_interim: bool,
 ) -> Option<String> {
-    let wanted = now.wanted.pods.lifecycle.volume_class.as_ref();
-    let live = now.seen.stateful_set(&now.wanted.names);
-    let is_changed = if live.is_none_or(|live| class(live) == wanted) {
+    let desired = now.desired.pods.lifecycle.volume_class.as_ref();
+    let live = now.observed.stateful_set(&now.desired.names);
+    let is_changed = if live.is_none_or(|live| class(live) == desired) {
         // The spec may have changed between the StatefulSet's deletion and its creation.
-        let before = now.seen.status.template_storage_class.as_ref();
-        before.is_some() && before != wanted
+        let before = now.observed.status.template_storage_class.as_ref();
+        before.is_some() && before != desired
     } else {
         is_interim && live.and_then(claim).is_some()
     };
-    let is_recorded = now.seen.status.target_storage_class.as_ref() == wanted;
-    let mut claims = now.seen.claims.values();
-    let is_unfinished = claims.any(|it| it.leaving || it.volume.class.as_ref() != wanted);
-    wanted
+    let is_recorded = now.observed.status.target_storage_class.as_ref() == desired;
+    let mut claims = now.observed.claims.values();
+    let is_unfinished = claims.any(|it| it.leaving || it.volume.class.as_ref() != desired);
+    desired
         .filter(|_| is_changed || (is_recorded && is_unfinished))
         .cloned()
 }
@@ -151,17 +151,20 @@ pub(in crate::controller::plan) fn target_class(
 /// # Errors
 /// What has to happen first.
 pub(in crate::controller::plan) fn recreate(
-    now: &Situation<'_>,
+    now: &GroupView<'_>,
     successor: &StatefulSet,
 ) -> Result<Step, (Reason, String)> {
     let why = "recreating the StatefulSet with the new claim template; its pods keep running";
-    let live = now.seen.stateful_set(&now.wanted.names).filter(|live| {
-        live.metadata.deletion_timestamp.is_none()
-            && current_revision(live).is_some()
-            && target_class(now, true) == now.seen.status.target_storage_class
-    });
+    let live = now
+        .observed
+        .stateful_set(&now.desired.names)
+        .filter(|live| {
+            live.metadata.deletion_timestamp.is_none()
+                && current_revision(live).is_some()
+                && target_class(now, true) == now.observed.status.target_storage_class
+        });
     let live = live.ok_or_else(|| (Reason::RollingUpdate, why.to_owned()))?;
-    if now.live_data() != Some(now.wanted.data) && !(claim(live).is_some() && lacks_volume(now)) {
+    if now.live_data() != Some(now.desired.data) && !(claim(live).is_some() && lacks_volume(now)) {
         let why = "the storage changes after scaling has finished";
         return Err((Reason::Scaling, why.to_owned()));
     }
@@ -176,17 +179,17 @@ pub(in crate::controller::plan) fn recreate(
 }
 
 /// Whether a remaining pod has no volume. A scale-down waits for that pod, which may need the new claim template.
-fn lacks_volume(now: &Situation<'_>) -> bool {
-    let claims = &now.seen.claims;
+fn lacks_volume(now: &GroupView<'_>) -> bool {
+    let claims = &now.observed.claims;
     let is_unbound = |ordinal: u16| claims.get(&ordinal).is_none_or(|it| it.volume.is_blank);
-    now.live_data() > Some(now.wanted.data)
+    now.live_data() > Some(now.desired.data)
         && now.master_answers()
-        && (0..now.wanted.data).any(is_unbound)
+        && (0..now.desired.data).any(is_unbound)
 }
 
 /// Kubernetes cannot replace every pod while some lack their PVC, so the group must be complete first.
-fn may_add_claims(now: &Situation<'_>) -> Result<(), (Reason, String)> {
-    if now.wanted.data == 1 {
+fn may_add_claims(now: &GroupView<'_>) -> Result<(), (Reason, String)> {
+    if now.desired.data == 1 {
         return Err((Reason::Blocked, super::ONLY_VOLUME.to_owned()));
     }
     let waits = |why| {

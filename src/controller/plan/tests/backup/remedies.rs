@@ -6,7 +6,7 @@ use crate::tests::names;
 type Change = fn(&mut Scene);
 
 fn fail_with(scene: &mut Scene, report: &Value) {
-    let (at, message) = (scene.seen.time, "DeadlineExceeded".to_owned());
+    let (at, message) = (scene.observed.time, "DeadlineExceeded".to_owned());
     job(scene, 950, JobState::Failed { at, message }, report);
 }
 
@@ -63,8 +63,8 @@ const ROWS: [(&str, Change, &str, Change); 6] = [
     (
         "Unobserved",
         |scene| {
-            scene.seen.movers.last_mut().unwrap().answer = Answer::NotAsked;
-            scene.seen.time = at(1031);
+            scene.observed.movers.last_mut().unwrap().answer = Answer::NotAsked;
+            scene.observed.time = at(1031);
         },
         "can reach its port 26390",
         |scene| archiver(scene, &json!({})),
@@ -80,7 +80,7 @@ fn a_report_ends_with_its_cause() {
         record(scene);
         cause(scene);
         record(scene);
-        let mut conditions = scene.seen.status.conditions.iter();
+        let mut conditions = scene.observed.status.conditions.iter();
         let message = &conditions
             .find(|it| it.reason == expected)
             .expect(expected)

@@ -34,7 +34,7 @@ fn a_pod_that_does_not_come_up_is_the_one_that_tries_a_corrected_line() {
 #[test]
 fn a_server_is_not_told_the_default_of_a_setting_that_it_does_not_have() {
     let mut scene = Scene::settled(3, 3);
-    scene.wanted.config.live = BTreeMap::from([("dynamic-hz".to_owned(), "yes".to_owned())]);
+    scene.desired.config.live = BTreeMap::from([("dynamic-hz".to_owned(), "yes".to_owned())]);
     assert_eq!(scene.steps(), [""; 0]);
     assert_eq!(applied(&mut scene).0, "AsWanted");
 }
@@ -43,7 +43,7 @@ fn a_server_is_not_told_the_default_of_a_setting_that_it_does_not_have() {
 #[test]
 fn what_running_servers_took_is_remembered_although_another_line_fails() {
     let mut scene = asked_for(&format!("maxmemory 1mb\n{CHANGED}"));
-    scene.wanted.config.file.live = "maxmemory".to_owned();
+    scene.desired.config.file.live = "maxmemory".to_owned();
     scene.write_files();
     fail(&mut scene, 2);
     scene.write_files();
@@ -55,9 +55,9 @@ fn what_running_servers_took_is_remembered_although_another_line_fails() {
 #[test]
 fn a_directive_that_was_taken_out_is_remembered_until_the_text_without_it_is_proven() {
     let mut scene = asked_for(CHANGED);
-    scene.wanted.config.file.live = "maxmemory".to_owned();
+    scene.desired.config.file.live = "maxmemory".to_owned();
     scene.write_files();
-    scene.wanted.config.file.live.clear();
+    scene.desired.config.file.live.clear();
     scene.write_files();
     assert_eq!(scene.files().proven, FORMER);
     assert_eq!(scene.files().live, "maxmemory");

@@ -268,7 +268,7 @@ impl Cluster {
     }
 
     /// Fills in what the operator sees of pods and volumes.
-    pub(super) fn observe(&self, seen: &mut Observation) {
+    pub(super) fn observe(&self, observed: &mut Observation) {
         fn answer<T>(pod: &Pod, address: SocketAddr, report: impl FnOnce() -> T) -> Answer<T> {
             match (pod.runs(), pod.facts.ip) {
                 (true, _) => Answer::Given(report()),
@@ -284,15 +284,15 @@ impl Cluster {
             .iter()
             .map(|it| ((it.is_duke, it.index), it))
             .collect();
-        (seen.data, seen.dukes) = (Vec::new(), Vec::new());
+        (observed.data, observed.dukes) = (Vec::new(), Vec::new());
         for pod in pods.into_values() {
             let facts = pod.facts.clone();
             if pod.is_duke {
                 let answer = answer(pod, duke(pod.index.into()), || self.duke_report(pod));
-                seen.dukes.push(DukePod { facts, answer });
+                observed.dukes.push(DukePod { facts, answer });
             } else {
                 let answer = answer(pod, node(pod.index), || self.server_report(pod));
-                seen.data.push(DataPod {
+                observed.data.push(DataPod {
                     facts,
                     answer,
                     ..data_pod(pod.index)
@@ -300,21 +300,21 @@ impl Cluster {
             }
         }
         if let Some(load) = &self.load {
-            load.affect(self, seen);
+            load.affect(self, observed);
         }
-        seen.time = self.time;
-        seen.one_pod = self.one_pod_facts(seen);
-        seen.claims = self
+        observed.time = self.time;
+        observed.one_pod = self.one_pod_facts(observed);
+        observed.claims = self
             .claims
             .iter()
             .map(|(ordinal, it)| (*ordinal, it.facts.clone()))
             .collect();
-        seen.selected = self
+        observed.selected = self
             .master()
             .and_then(|it| it.facts.ip)
             .into_iter()
             .collect();
-        let recorded = seen.status.data_nodes.iter().map(|it| it.uid.clone());
-        seen.ended = recorded.filter(|it| self.ended.contains(it)).collect();
+        let recorded = observed.status.data_nodes.iter().map(|it| it.uid.clone());
+        observed.ended = recorded.filter(|it| self.ended.contains(it)).collect();
     }
 }

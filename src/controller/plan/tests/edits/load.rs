@@ -90,18 +90,18 @@ impl Load {
     }
 
     /// Changes the replies of the servers and Dukes.
-    pub(super) fn affect(&self, cluster: &Cluster, seen: &mut Observation) {
-        for seen in &mut seen.data {
+    pub(super) fn affect(&self, cluster: &Cluster, observed: &mut Observation) {
+        for observed in &mut observed.data {
             let mut pods = cluster.pods.iter();
-            let pod = pods.find(|it| it.facts.uid == seen.facts.uid).unwrap();
+            let pod = pods.find(|it| it.facts.uid == observed.facts.uid).unwrap();
             if let Some((_, reply)) = self.rejecting.iter().find(|it| it.0 == pod.facts.uid) {
                 let (address, message) = (node(pod.index), reply.clone());
-                seen.answer = Answer::Missing(Error::Answered { address, message });
-            } else if let Answer::Given(report) = &mut seen.answer {
+                observed.answer = Answer::Missing(Error::Answered { address, message });
+            } else if let Answer::Given(report) = &mut observed.answer {
                 self.affect_server(cluster, pod, report);
             }
         }
-        for (index, pod) in (0..).zip(&mut seen.dukes) {
+        for (index, pod) in (0..).zip(&mut observed.dukes) {
             if self.are_dukes_partitioned {
                 let (address, limit) = (duke(index), Duration::from_secs(1));
                 pod.answer = Answer::Missing(Error::Silent { address, limit });
@@ -137,10 +137,14 @@ impl Load {
 impl World {
     /// Lets each agent report its disk and the present incident.
     pub(super) fn ask_agents(&mut self) {
-        let (cluster, seen) = (&self.cluster, &self.scene.seen);
+        let (cluster, observed) = (&self.cluster, &self.scene.observed);
         let load = cluster.load.as_ref().unwrap();
         for pod in cluster.pods.iter().filter(|it| it.state != State::Started) {
-            let Some(seen_pod) = seen.data.iter().find(|it| it.facts.uid == pod.facts.uid) else {
+            let Some(observed_pod) = observed
+                .data
+                .iter()
+                .find(|it| it.facts.uid == pod.facts.uid)
+            else {
                 continue;
             };
             let incident = load.present_incident(cluster);
@@ -150,8 +154,8 @@ impl World {
                 json!({ "totalBytes": total, "availableBytes": total.saturating_sub(load.files) });
             let page = json!({ "incidents": Vec::from_iter(incident), "disk": disk });
             let page = serde_json::from_value(page).unwrap();
-            let incidents = &mut self.scene.memory.observations.incidents;
-            incidents.record(seen_pod, Some(page), seen.at);
+            let incidents = &mut self.scene.state.observations.incidents;
+            incidents.record(observed_pod, Some(page), observed.at);
         }
     }
 }

@@ -69,7 +69,7 @@ impl Cluster {
         }
     }
 
-    pub(super) fn one_pod_facts(&self, seen: &Observation) -> OnePodFacts {
+    pub(super) fn one_pod_facts(&self, observed: &Observation) -> OnePodFacts {
         let first = self.pods.iter().find(|it| it.facts.name == FIRST);
         let node = first.and_then(|it| it.facts.node.as_ref());
         let is_cordoned = node.is_some_and(|it| self.cordoned.contains(it));
@@ -77,7 +77,7 @@ impl Cluster {
         OnePodFacts {
             is_resized: is_resized(
                 first.map(|it| &it.applied),
-                seen.stateful_set(&Names::new("tea")),
+                observed.stateful_set(&Names::new("tea")),
             ),
             host: if is_cordoned {
                 Host::Draining
@@ -399,7 +399,7 @@ fn the_borrowed_masters_volume_is_awaited_even_if_the_stateful_set_has_lost_it()
     {
         cluster.remove(&name);
     }
-    for object in run.world.scene.seen.live.values_mut() {
+    for object in run.world.scene.observed.live.values_mut() {
         if let Object::StatefulSet(set) = object {
             Arc::make_mut(set).spec.replicas = Some(1);
             Arc::make_mut(set)

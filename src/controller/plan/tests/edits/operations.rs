@@ -48,7 +48,7 @@ fn changing(from: &Value, to: &Value, test: impl Fn(&mut Model)) {
 #[track_caller]
 fn assert_settles(model: &mut Model, steps: &str, state: &str) {
     let found = (model.settle(), model.state());
-    let why = &model.scene.seen.status.phase_reason;
+    let why = &model.scene.observed.status.phase_reason;
     assert_eq!(
         found,
         (steps.into(), state.into()),
@@ -70,7 +70,10 @@ fn volumes_grow_without_a_restart() {
         &stored("2Gi", "standard"),
         |model| {
             assert_settles(model, &format!("{EXPANDED}, OrphanStatefulSet"), READY);
-            assert_eq!(model.scene.seen.status.volume_size.as_deref(), Some("2Gi"));
+            assert_eq!(
+                model.scene.observed.status.volume_size.as_deref(),
+                Some("2Gi")
+            );
             let created = Model::running(&model.spec);
             assert_eq!(model.set().unwrap().spec, created.set().unwrap().spec);
         },
@@ -131,7 +134,7 @@ fn a_new_class_replaces_one_volume_at_a_time() {
             let steps = "OrphanStatefulSet, DeleteClaim 2, DeletePod 2, DeleteClaim 1, DeletePod 1, \
             FailOver, DeleteClaim 0, DeletePod 0";
             assert_settles(model, steps, READY);
-            assert_eq!(model.scene.seen.status.target_storage_class, None);
+            assert_eq!(model.scene.observed.status.target_storage_class, None);
         },
     );
 }
@@ -165,7 +168,7 @@ fn no_volume_is_deleted_without_a_master_and_complete_replicas() {
     ];
     for fault in faults {
         let mut model = Model::running(&stored("1Gi", "fast"));
-        model.scene.seen.status.target_storage_class = Some("fast".to_owned());
+        model.scene.observed.status.target_storage_class = Some("fast".to_owned());
         model.volume(2).class = Some("standard".to_owned());
         let deletes = |model: &mut Model| lines(&model.plan()).concat().contains("Delete");
         assert!(deletes(&mut model));
@@ -194,11 +197,11 @@ fn volumes_that_a_user_supplied_or_expanded_are_left_alone() {
 #[test]
 fn deleted_volumes_degrade_the_group_until_its_pods_are_replaced() {
     let mut model = Model::running(&stored("1Gi", "standard"));
-    for claim in model.scene.seen.claims.values_mut() {
+    for claim in model.scene.observed.claims.values_mut() {
         claim.leaving = true;
     }
     assert_settles(&mut model, "", "Degraded AsWanted");
-    let why = model.scene.seen.status.phase_reason.clone().unwrap();
+    let why = model.scene.observed.status.phase_reason.clone().unwrap();
     assert!(why.contains("kubectl pipeline restart tea"), "{why}");
     for ordinal in 0..3 {
         model.scene.pod(ordinal).facts.revision = "restarted".to_owned();
@@ -287,11 +290,11 @@ fn a_pod_whose_resize_is_refused_is_replaced() {
     let refusal = Refusal {
         content,
         failures: 3,
-        until: model.scene.seen.at,
+        until: model.scene.observed.at,
         message: Some("no such subresource".to_owned()),
         is_foreign: false,
     };
-    model.scene.memory.outcomes.refusals.insert(target, refusal);
+    model.scene.state.outcomes.refusals.insert(target, refusal);
     assert_settles(&mut model, "DeletePod 2, ResizePod 1, ResizePod 0", READY);
 }
 
@@ -312,13 +315,13 @@ fn a_pause_holds_back_changes_but_follows_the_master() {
     changing(&from, &from, |model| {
         model.spec["paused"] = json!(true);
         assert_settles(model, "", "Paused AsWanted");
-        let before = model.scene.seen.live.clone();
+        let before = model.scene.observed.live.clone();
         model.spec["pipeline"]["storage"]["size"] = json!("2Gi");
         model.spec["pipeline"]["replicas"] = json!(2);
         model.spec["duke"]["image"] = json!("duke:2");
         model.switch_over();
         assert_settles(model, "", "Paused Paused");
-        assert_eq!(model.scene.seen.live, before);
+        assert_eq!(model.scene.observed.live, before);
         assert_eq!(model.scene.pod(1).facts.role.as_deref(), Some("master"));
         model.spec["pipeline"]["replicas"] = json!(3);
         model.spec["paused"] = json!(false);
@@ -358,7 +361,7 @@ fn hibernation_stops_the_dukes_first_and_waking_starts_every_recorded_pod() {
             "Hibernated -",
         );
         assert_eq!(model.set().unwrap().spec.replicas, Some(0));
-        assert_eq!(model.scene.seen.status.stopped_pods.len(), 3);
+        assert_eq!(model.scene.observed.status.stopped_pods.len(), 3);
         model.spec["hibernated"] = json!(false);
         model.spec["pipeline"]["replicas"] = json!(1);
         for _ in 0..3 {
@@ -373,7 +376,7 @@ fn hibernation_stops_the_dukes_first_and_waking_starts_every_recorded_pod() {
 fn a_group_that_would_lose_data_does_not_hibernate() {
     let faults: [fn(&mut Model); 4] = [
         |model| model.spec["pipeline"]["config"] = json!({ "save": "" }),
-        |model| model.scene.seen.claims.get_mut(&0).unwrap().leaving = true,
+        |model| model.scene.observed.claims.get_mut(&0).unwrap().leaving = true,
         |model| model.scene.mute_data(1),
         |model| {
             let mut report = follower(0, 100);
@@ -398,7 +401,7 @@ fn a_group_that_would_lose_data_does_not_hibernate() {
 
 fn failed_master() -> Scene {
     let mut scene = Scene::settled(3, 3);
-    scene.wanted.pods.lifecycle.automatic_failover = false;
+    scene.desired.pods.lifecycle.automatic_failover = false;
     scene.data(0, blank());
     scene.data(1, orphan(0, 100));
     scene.data(2, orphan(0, 90));
@@ -416,7 +419,7 @@ fn without_automatic_failover_the_dukes_act_on_a_switchover_request() {
     let (reason, _, phase) = scene.said(ConditionType::MasterAvailable);
     assert_eq!((&*reason, phase), ("SwitchoverRequired", Phase::Degraded));
     assert!(!scene.steps().concat().contains("FailOver"));
-    scene.seen.switchover = Some("pipeline-tea-1".to_owned());
+    scene.observed.switchover = Some("pipeline-tea-1".to_owned());
     assert_eq!(scene.steps().last().unwrap(), "FailOver by 10.0.1.1");
 }
 
@@ -429,7 +432,7 @@ fn without_automatic_failover_a_bootstrap_does_not_move_the_master_unasked() {
         "NeedsDecision"
     );
     assert!(!scene.steps().concat().contains("Promote"));
-    scene.seen.order = Some("pipeline-tea-1".to_owned());
+    scene.observed.order = Some("pipeline-tea-1".to_owned());
     assert!(scene.steps().concat().contains("Promote 10.0.0.2"));
 }
 
@@ -475,7 +478,7 @@ fn a_scale_down_delays_a_new_claim_template_unless_a_remaining_pod_lacks_its_vol
         model.scene.strand(1);
         model.volume(1).is_blank = is_unbound;
         execute_once(&mut model);
-        model.scene.seen.status = model.plan().status;
+        model.scene.observed.status = model.plan().status;
         let steps = lines(&model.plan()).concat();
         assert_eq!(steps.contains("OrphanStatefulSet"), is_unbound, "{steps}");
     }

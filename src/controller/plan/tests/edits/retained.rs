@@ -147,9 +147,9 @@ fn an_unreadable_pvc_is_awaited_until_the_user_deletes_it() {
 #[test]
 fn a_scale_up_stops_before_a_pvc_that_was_never_compared() {
     let mut world = waiting();
-    world.scene.seen.order = Some("pipeline-tea-0".to_owned());
+    world.scene.observed.order = Some("pipeline-tea-0".to_owned());
     reach(&mut world, (2, 1));
-    world.scene.seen.order = None;
+    world.scene.observed.order = None;
     assert_eq!(superseded(&world), [0; 0]);
     world.apply(spec((3, 1)));
     assert_waits(
@@ -172,7 +172,7 @@ fn a_stateful_set_that_is_deleted_during_a_scale_down_returns_with_the_masters_p
     }
     world
         .scene
-        .seen
+        .observed
         .live
         .retain(|_, it| it.as_deployment().is_some());
     reach(&mut world, (2, 1));

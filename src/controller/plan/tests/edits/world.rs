@@ -25,13 +25,12 @@ use crate::{
     controller::{
         desired_state,
         fleet::{Fleet, Settings},
-        memory::{Attempt, Memory, Setting},
         observe::ResizeFacts,
         plan::{
             Halt, Kept, Plan, Render, RenderInput, RenderSlices,
             config::config_file,
             halt,
-            input::{mode::workloads, view::Situation},
+            input::{mode::workloads, view::GroupView},
             master::roles::Endpoints,
             step::{Action, ApiRequest, ServerCommand},
             tests::{
@@ -40,6 +39,7 @@ use crate::{
             },
         },
         resolve::{Defaults, resolve},
+        state::{Attempt, ReconcileState, Setting},
         tests::api::merge,
     },
     kubernetes::{
@@ -130,8 +130,8 @@ pub(super) struct World {
 impl World {
     pub(super) fn new() -> Self {
         let mut scene = Scene::fresh(0, 0);
-        scene.seen.live.clear();
-        scene.seen.spec_generation = Some(0);
+        scene.observed.live.clear();
+        scene.observed.spec_generation = Some(0);
         Self {
             cluster: Cluster::default(),
             spec: Value::Null,
@@ -147,7 +147,7 @@ impl World {
     }
 
     pub(super) fn status(&self) -> &PipelineStatus {
-        &self.scene.seen.status
+        &self.scene.observed.status
     }
 
     pub(super) fn desired(&self) -> Option<&Desired> {
@@ -165,9 +165,9 @@ impl World {
 
     /// Whether a pod that the spec no longer has was in sync once.
     pub(super) fn has_surplus_copy(&self) -> bool {
-        let wanted = &self.scene.wanted;
+        let desired = &self.scene.desired;
         let mut recorded = self.status().data_nodes.iter();
-        recorded.any(|it| wanted.names.ordinal(&it.pod) >= Some(wanted.data))
+        recorded.any(|it| desired.names.ordinal(&it.pod) >= Some(desired.data))
     }
 
     /// Changes the spec, unless the CRD rejects it.
@@ -182,7 +182,7 @@ impl World {
         if let Ok(resolved) = &resolved {
             let bytes = |size: Option<&String>| quantity::bytes(&Quantity(size?.clone()));
             let size = bytes(resolved.lifecycle.volume_size.as_ref());
-            let is_changed = size != bytes(self.scene.wanted.pods.lifecycle.volume_size.as_ref());
+            let is_changed = size != bytes(self.scene.desired.pods.lifecycle.volume_size.as_ref());
             if (is_changed && size < bytes(self.status().volume_size.as_ref()))
                 || (self.had_volumes && size.is_none())
             {
@@ -194,20 +194,22 @@ impl World {
         self.desired = resolved.map(|resolved| Desired::of(pipeline, resolved));
         self.cluster.note(&format!("spec: {spec}"));
         self.spec = spec;
-        *self.scene.seen.spec_generation.as_mut().unwrap() += 1;
+        *self.scene.observed.spec_generation.as_mut().unwrap() += 1;
     }
 
     /// Lets each agent report a disk of this size and use.
     pub(super) fn report_disks(&mut self, total: u64, used: u64) {
         let disk = json!({ "totalBytes": total, "availableBytes": total - used });
         let page = json!({ "incidents": [], "disk": disk });
-        let Scene { seen, memory, .. } = &mut self.scene;
-        for pod in &seen.data {
+        let Scene {
+            observed, state, ..
+        } = &mut self.scene;
+        for pod in &observed.data {
             let page = serde_json::from_value(page.clone()).unwrap();
-            memory
+            state
                 .observations
                 .incidents
-                .record(pod, Some(page), seen.at);
+                .record(pod, Some(page), observed.at);
         }
     }
 
@@ -219,7 +221,7 @@ impl World {
 
     pub(super) fn restart_operator(&mut self) {
         self.cluster.note("the operator restarts");
-        self.scene.memory = Memory::default();
+        self.scene.state = ReconcileState::default();
     }
 
     /// Deletes the Pipeline with its objects and pods. The PVCs stay.
@@ -261,16 +263,16 @@ impl World {
     }
 
     pub(super) fn set(&self) -> Option<&StatefulSet> {
-        self.scene.seen.stateful_set(&self.scene.wanted.names)
+        self.scene.observed.stateful_set(&self.scene.desired.names)
     }
 
     fn dukes(&self) -> Option<&Deployment> {
-        let [_, id] = workloads(&self.scene.wanted.names);
-        self.scene.seen.live.get(&id)?.as_deployment()
+        let [_, id] = workloads(&self.scene.desired.names);
+        self.scene.observed.live.get(&id)?.as_deployment()
     }
 
     fn files(&self) -> Option<Files> {
-        config_file::present(&Situation::of(&self.scene.wanted, &self.scene.seen))
+        config_file::present(&GroupView::of(&self.scene.desired, &self.scene.observed))
     }
 
     /// Reconciles, then lets the cluster react. Returns whether the operator changed anything, or else the violated property.
@@ -284,9 +286,9 @@ impl World {
             is_active |= !all.iter().all(is_dry) || plan.status != *self.status();
             self.log(&plan, &all);
             if records_seed {
-                copy_decisions(&stored, &mut self.scene.seen.status);
+                copy_decisions(&stored, &mut self.scene.observed.status);
             } else {
-                self.scene.seen.status = plan.status;
+                self.scene.observed.status = plan.status;
                 if !self.status().has_decisions_of(&stored) {
                     is_active = true;
                     self.resolve_again();
@@ -298,7 +300,7 @@ impl World {
                 .filter_map(|it| Some(it.action.request()?.0))
                 .collect();
             self.scene
-                .memory
+                .state
                 .outcomes
                 .refusals
                 .retain(|target, _| asked.contains(target));
@@ -333,22 +335,27 @@ impl World {
     }
 
     fn plan(&mut self) -> Plan {
-        self.cluster.observe(&mut self.scene.seen);
+        self.cluster.observe(&mut self.scene.observed);
         let stored = self.with_decisions(Pipeline::new("tea", PipelineSpec::default()));
         let live = self.files().map(|it| it.live).unwrap_or_default();
         match &self.desired {
-            Ok(desired) => {
+            Ok(renderer) => {
                 let Scene {
-                    wanted,
-                    seen,
-                    memory,
+                    desired,
+                    observed,
+                    state,
                 } = &mut self.scene;
-                *wanted = desired_state::wanted(&desired.pipeline, &desired.resolved, &live, None);
-                wanted.backup = None;
-                wanted.discovery.external.clear();
-                wanted.master.follow = follow::Request::default();
-                self.fleet.complete(&mut wanted.maintenance, &stored);
-                plan(wanted, seen, desired, memory)
+                *desired = desired_state::requirements(
+                    &renderer.pipeline,
+                    &renderer.resolved,
+                    &live,
+                    None,
+                );
+                desired.backup = None;
+                desired.discovery.external.clear();
+                desired.master.follow = follow::Request::default();
+                self.fleet.complete(&mut desired.maintenance, &stored);
+                plan(desired, observed, renderer, state)
             }
             Err(errors) => {
                 let data = self
@@ -362,17 +369,17 @@ impl World {
                     .unwrap_or(1)
                     .max(1);
                 let Scene {
-                    wanted,
-                    seen,
-                    memory,
+                    desired,
+                    observed,
+                    state,
                 } = &mut self.scene;
-                *wanted = Scene::fresh(data.try_into().unwrap(), dukes.unsigned_abs()).wanted;
+                *desired = Scene::fresh(data.try_into().unwrap(), dukes.unsigned_abs()).desired;
                 halt(
-                    wanted,
-                    seen,
+                    desired,
+                    observed,
                     &Traced(Vec::new()),
                     Halt::BadSpec(errors),
-                    memory,
+                    state,
                 )
             }
         }
@@ -381,18 +388,21 @@ impl World {
     pub(super) fn run_cluster(&mut self) {
         let files = self.files();
         self.cluster.run_pods(files.as_ref());
-        let stage = self.scene.seen.one_pod_stage(&self.scene.wanted.names);
+        let stage = self.scene.observed.one_pod_stage(&self.scene.desired.names);
         self.cluster.run_agent(stage);
-        let (seen, [set, dukes]) = (&mut self.scene.seen, workloads(&self.scene.wanted.names));
-        seen.warnings.clear();
-        if let Some(Object::StatefulSet(set)) = seen.live.get(&set) {
+        let (observed, [set, dukes]) = (
+            &mut self.scene.observed,
+            workloads(&self.scene.desired.names),
+        );
+        observed.warnings.clear();
+        if let Some(Object::StatefulSet(set)) = observed.live.get(&set) {
             let failure = self.cluster.run_stateful_set(set).err();
             let pods = self.cluster.pods.iter().filter(|it| !it.is_duke).count();
             // The operator reads events only while there are too few pods.
             let lacks_pods = set.spec.replicas > pods.try_into().ok();
-            seen.warnings.extend(failure.filter(|_| lacks_pods));
+            observed.warnings.extend(failure.filter(|_| lacks_pods));
         }
-        if let Some(Object::Deployment(dukes)) = seen.live.get_mut(&dukes) {
+        if let Some(Object::Deployment(dukes)) = observed.live.get_mut(&dukes) {
             let status = self.cluster.run_deployment(dukes, &mut self.replica_sets);
             Arc::make_mut(dukes).status = Some(status);
         }
@@ -401,7 +411,7 @@ impl World {
 
     /// Fails if the action costs a healthy pod whose successor cannot run, for a reason that the operator could know.
     fn check(&self, action: &Action) -> Result<(), String> {
-        if self.scene.wanted.pods.lifecycle.hibernated {
+        if self.scene.desired.pods.lifecycle.hibernated {
             return Ok(());
         }
         let cluster = &self.cluster;
@@ -454,7 +464,7 @@ impl World {
                 let (target, content) = action.request().unwrap();
                 let before = self
                     .scene
-                    .memory
+                    .state
                     .outcomes
                     .refusals
                     .remove(&target)
@@ -462,18 +472,18 @@ impl World {
                 let refusal = Refusal {
                     content,
                     failures: before.map_or(0, |it| it.failures) + 1,
-                    until: self.scene.seen.at,
+                    until: self.scene.observed.at,
                     message: Some(message),
                     is_foreign: false,
                 };
-                self.scene.memory.outcomes.refusals.insert(target, refusal);
+                self.scene.state.outcomes.refusals.insert(target, refusal);
             }
         } else if let Action::Api(ApiRequest::DeletePod { name, .. }) = action {
             self.cluster.remove(&name);
         } else if let Action::Api(ApiRequest::LabelPod { name, role, .. }) = action {
             self.cluster.pod(&name).unwrap().facts.role = role.map(str::to_owned);
         } else if let Action::Api(ApiRequest::RecordSeed { status, .. }) = action {
-            self.scene.seen.status = *status;
+            self.scene.observed.status = *status;
         } else {
             if let Action::Server(
                 _,
@@ -488,7 +498,7 @@ impl World {
                 let refusal = is_unknown.then(|| "ERR Unknown option".to_owned());
                 let attempt = Attempt { value, refusal };
                 self.scene
-                    .memory
+                    .state
                     .outcomes
                     .attempts
                     .insert(Setting { run_id, directive }, attempt);
@@ -519,10 +529,10 @@ impl World {
             });
         }
         self.scene
-            .memory
+            .state
             .objects
             .note_written(object.id(), object.hash());
-        self.scene.seen.live.insert(object.id(), object);
+        self.scene.observed.live.insert(object.id(), object);
     }
 
     #[expect(
@@ -581,16 +591,16 @@ impl World {
                     .leaving = true;
             }
             ApiRequest::Orphan(..) => {
-                let [set, _] = workloads(&self.scene.wanted.names);
-                self.scene.seen.live.remove(&set);
+                let [set, _] = workloads(&self.scene.desired.names);
+                self.scene.observed.live.remove(&set);
             }
             ApiRequest::DryRun(_, trial) => {
                 let verdict = self.dry_run(trial);
-                self.scene
-                    .memory
-                    .pods
-                    .admissions
-                    .record(&trial.key, verdict, self.scene.seen.at);
+                self.scene.state.pods.admissions.record(
+                    &trial.key,
+                    verdict,
+                    self.scene.observed.at,
+                );
             }
             _ => unreachable!("the model does not know {request:?}"),
         }

@@ -2,7 +2,7 @@
 
 use duke_core::settings::Encryption;
 
-use super::{Scene, bundle, group, obey, offer, wanted, wish};
+use super::{Scene, bundle, desired, group, obey, offer, wish};
 use crate::{
     api::{ClientAuth, ConditionType},
     controller::observe::Phase,
@@ -10,7 +10,7 @@ use crate::{
 };
 
 fn shown(scene: &Scene) -> String {
-    wanted(scene).unwrap().certificate.chain
+    desired(scene).unwrap().certificate.chain
 }
 
 /// A group in which everybody trusts both authorities, and is to show the certificate of the new one next.
@@ -56,7 +56,7 @@ fn a_certificate_that_clients_may_not_show_comes_when_nobody_asks_for_one_any_mo
     let new = offer("two", &["a"]);
     let mut scene = group(Some(strict.clone()), new, Encryption::Required);
     obey(&mut scene, &strict);
-    assert_eq!(wanted(&scene).as_ref(), Some(&relaxed));
+    assert_eq!(desired(&scene).as_ref(), Some(&relaxed));
     wish(&mut scene).present = Some(relaxed.clone());
     assert_eq!(shown(&scene), "one.crt");
     obey(&mut scene, &relaxed);

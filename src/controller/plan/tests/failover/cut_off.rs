@@ -6,7 +6,7 @@ use crate::{
     controller::{
         observe::Answer,
         plan::{
-            input::view::Situation,
+            input::view::GroupView,
             master::{membership, roles},
         },
     },
@@ -102,7 +102,7 @@ fn a_label_stays_where_nothing_is_gained_or_nothing_is_known() {
 
 /// How many Dukes our own slice leads to.
 fn dukes_in_slice(scene: &Scene) -> usize {
-    let now = Situation::of(&scene.wanted, &scene.seen);
+    let now = GroupView::of(&scene.desired, &scene.observed);
     roles::endpoints(&now).dukes.len()
 }
 
@@ -129,7 +129,7 @@ fn a_duke_on_a_dead_node_has_no_clients_until_somebody_hears_it() {
 #[test]
 fn no_duke_is_evicted_while_one_that_is_lost_counts_as_ready() {
     let is_open = |scene: &Scene| {
-        membership::may_be_evicted(&Situation::of(&scene.wanted, &scene.seen)).is_ok()
+        membership::may_be_evicted(&GroupView::of(&scene.desired, &scene.observed)).is_ok()
     };
     let mut scene = Scene::settled(3, 3);
     assert!(is_open(&scene));

@@ -5,13 +5,13 @@ use serde_json::json;
 
 use super::{Scene, blank, changed};
 use crate::{
-    controller::plan::{input::view::Situation, master::roles},
+    controller::plan::{input::view::GroupView, master::roles},
     kubernetes::{decode::Decode as _, kind::Object},
 };
 
 /// Whether the Dukes' Services ignore readiness, and which Dukes are ready in the operator's slice.
 fn routes(scene: &Scene) -> (bool, Vec<bool>) {
-    let now = Situation::of(&scene.wanted, &scene.seen);
+    let now = GroupView::of(&scene.desired, &scene.observed);
     let dukes = roles::endpoints(&now).dukes;
     (
         roles::publishes_unready_dukes(&now),
@@ -37,7 +37,7 @@ fn readiness_is_ignored_only_while_it_excludes_every_duke_that_could_answer() {
 fn a_new_master_is_bridged_although_it_is_unready() {
     let mut scene = changed();
     scene.pod(1).facts.ready = false;
-    let bridged = roles::endpoints(&Situation::of(&scene.wanted, &scene.seen))
+    let bridged = roles::endpoints(&GroupView::of(&scene.desired, &scene.observed))
         .master
         .unwrap();
     assert_eq!((&*bridged.pod, bridged.ready), ("pipeline-tea-1", true));
@@ -54,8 +54,8 @@ fn an_unready_master_is_not_bridged_into_a_service_that_requires_readiness() {
         scene.pod(1).facts.ready = is_ready;
         let service = json!({ "metadata": { "name": "pipeline-tea" }, "spec": { "publishNotReadyAddresses": publishes } });
         let service = Object::from(Service::decode_value(&service).unwrap());
-        scene.seen.live.insert(service.id(), service);
-        let endpoints = roles::endpoints(&Situation::of(&scene.wanted, &scene.seen));
+        scene.observed.live.insert(service.id(), service);
+        let endpoints = roles::endpoints(&GroupView::of(&scene.desired, &scene.observed));
         assert_eq!(
             endpoints.master.is_some(),
             is_bridged,

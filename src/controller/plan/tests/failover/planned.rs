@@ -16,7 +16,7 @@ fn moving() -> Scene {
 /// The reasons of the warnings that the next status is worth.
 fn warnings(scene: &mut Scene) -> Vec<String> {
     let after = scene.plan().status;
-    let events = event::of_change(&scene.seen.status, &after).into_iter();
+    let events = event::of_change(&scene.observed.status, &after).into_iter();
     let warnings = events.filter(|event| event.type_ == EventType::Warning);
     warnings.map(|event| event.reason).collect()
 }
@@ -47,7 +47,7 @@ fn a_master_is_said_to_be_lost_only_if_a_duke_misses_it() {
         scene.report(1).flags = vec!["s_down".to_owned()];
         assert_eq!(warnings(&mut scene), ["MasterLost"]);
         scene.report(1).flags.clear();
-        scene.seen.status = scene.plan().status;
+        scene.observed.status = scene.plan().status;
         scene.report(1).flags = vec!["s_down".to_owned()];
         assert_eq!(
             warnings(&mut scene),
@@ -60,11 +60,11 @@ fn a_master_is_said_to_be_lost_only_if_a_duke_misses_it() {
 #[test]
 fn replicas_are_given_ten_seconds_to_follow_a_master_that_was_moved_by_order() {
     let mut scene = super::changed();
-    scene.seen.switchover = Some("pipeline-tea-1".to_owned());
+    scene.observed.switchover = Some("pipeline-tea-1".to_owned());
     assert_eq!(warnings(&mut scene), [""; 0]);
-    scene.seen.status = scene.plan().status;
-    assert_eq!(scene.seen.status.phase, Some(Phase::Updating));
-    scene.seen.time += SignedDuration::from_secs(10);
+    scene.observed.status = scene.plan().status;
+    assert_eq!(scene.observed.status.phase, Some(Phase::Updating));
+    scene.observed.time += SignedDuration::from_secs(10);
     assert_eq!(warnings(&mut scene), ["Degraded"]);
 
     let mut scene = super::changed();

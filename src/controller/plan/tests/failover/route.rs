@@ -6,7 +6,7 @@ use crate::{
         observe::Answer,
         plan::{
             Kept, RenderSlices,
-            input::view::Situation,
+            input::view::GroupView,
             master::roles::Endpoints,
             route::{self, FAILOVER_GRACE, Route, SWITCHOVER_GRACE},
         },
@@ -35,7 +35,11 @@ fn reported(master: u16, generation: u64, epoch: u64) -> Scene {
 }
 
 fn plan(scene: &Scene, begun: Option<i64>) -> Option<Route> {
-    route::plan(&Situation::of(&scene.wanted, &scene.seen), &NoSlices, begun)
+    route::plan(
+        &GroupView::of(&scene.desired, &scene.observed),
+        &NoSlices,
+        begun,
+    )
 }
 
 fn labels(route: &Route) -> Vec<String> {
@@ -79,7 +83,7 @@ fn a_standby_leaves_a_current_or_newer_route_and_a_bootstrap_alone() {
 #[test]
 fn a_standby_completes_a_route_but_does_not_relabel_a_restarted_master() {
     let mut scene = reported(1, 1, 7);
-    scene.seen.status = plan(&scene, None).unwrap().status;
+    scene.observed.status = plan(&scene, None).unwrap().status;
     assert_eq!(plan(&scene, None).unwrap().labels.len(), 2);
     scene.pod(0).facts.role = None;
     assert!(plan(&scene, None).is_none());
@@ -92,7 +96,7 @@ fn a_standby_completes_a_route_but_does_not_relabel_a_restarted_master() {
 #[test]
 fn a_leader_that_reaches_no_pod_keeps_the_route_of_a_standby() {
     let mut scene = reported(1, 1, 7);
-    scene.seen.status = plan(&scene, None).unwrap().status;
+    scene.observed.status = plan(&scene, None).unwrap().status;
     scene.pod(0).facts.role = Some("replica".to_owned());
     scene.pod(1).facts.role = Some("master".to_owned());
     (0..3).for_each(|index| scene.mute_duke(index));

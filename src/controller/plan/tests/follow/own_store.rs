@@ -34,15 +34,15 @@ fn link(restores_when_empty: bool) -> BackupLink {
 /// Points the restore pod at a store, as resolving the spec would.
 fn read_from(scene: &mut Scene, name: &str, purpose: Option<OwnStore>, status: &Value) {
     set_origin(scene, Origin::Restore(store(name), Target::LatestBackup));
-    scene.wanted.master.follow.own_store = purpose;
+    scene.desired.master.follow.own_store = purpose;
     mover_reports(scene, status);
-    scene.seen.movers[0].store = Some(name.to_owned());
+    scene.observed.movers[0].store = Some(name.to_owned());
 }
 
 fn new_group(purpose: OwnStore, status: &Value) -> Scene {
     let mut scene = Scene::fresh(3, 3);
-    scene.wanted.master.follow.backup = Some(link(purpose == OwnStore::Restore));
-    scene.wanted.master.follow.has_bootstrap = purpose == OwnStore::Check;
+    scene.desired.master.follow.backup = Some(link(purpose == OwnStore::Restore));
+    scene.desired.master.follow.has_bootstrap = purpose == OwnStore::Check;
     read_from(&mut scene, "own", Some(purpose), status);
     scene
 }
@@ -83,19 +83,19 @@ fn a_new_group_restores_starts_empty_or_waits_according_to_its_store() {
 
 /// Writes the StatefulSet of a group that may grow, and returns its memory limit in GiB.
 fn write_limit(scene: &mut Scene) -> u64 {
-    let state = &mut scene.memory;
+    let state = &mut scene.state;
     let size = Selection::of(
-        &scene.wanted,
-        &scene.seen,
+        &scene.desired,
+        &scene.observed,
         &mut state.config,
         &mut state.pods,
         &state.observations,
     )
     .size;
     let mut set = StatefulSet::default();
-    set.metadata.name = Some(scene.wanted.names.data());
+    set.metadata.name = Some(scene.desired.names.data());
     for object in size::apply(size, vec![set.into()]) {
-        scene.seen.live.insert(object.id(), object);
+        scene.observed.live.insert(object.id(), object);
     }
     size.unwrap().limit >> 30
 }
@@ -104,23 +104,23 @@ fn write_limit(scene: &mut Scene) -> u64 {
 fn a_new_group_keeps_its_memory_bound_only_if_it_restores_data() {
     for (stage, expected) in [(Stage::Following, 8), (Stage::Promoted, 1)] {
         let mut scene = new_group(OwnStore::Restore, &json!({}));
-        scene.seen.live.clear();
-        scene.seen.data.clear();
-        scene.wanted.maintenance.spec =
+        scene.observed.live.clear();
+        scene.observed.data.clear();
+        scene.desired.maintenance.spec =
             serde_json::from_value(json!({ "growTo": { "memory": "8Gi" } })).unwrap();
-        scene.wanted.config.sizing = Some(Request {
+        scene.desired.config.sizing = Some(Request {
             limit: Some(1 << 30),
             ..Request::default()
         });
         assert_eq!(write_limit(&mut scene), 8);
         assert_eq!(write_limit(&mut scene), 8);
-        scene.seen.status.restore.get_or_insert_default().stage = stage;
+        scene.observed.status.restore.get_or_insert_default().stage = stage;
         if stage == Stage::Following {
             assert_eq!(write_limit(&mut scene), 8);
         }
         (
-            scene.wanted.master.follow.origin,
-            scene.wanted.master.follow.own_store,
+            scene.desired.master.follow.origin,
+            scene.desired.master.follow.own_store,
         ) = (None, None);
         assert_eq!(write_limit(&mut scene), expected);
     }
@@ -131,7 +131,7 @@ fn data_on_the_volumes_is_served_without_waiting_for_the_store() {
     let mut scene = new_group(OwnStore::Restore, &failure("StoreUnavailable"));
     scene.data(1, loaded(5));
     assert_eq!(next_stage(&mut scene), Stage::Promoted);
-    scene.wanted.master.follow.origin = None;
+    scene.desired.master.follow.origin = None;
     assert_eq!(only("Promote", pass(&mut scene)), ["Promote 10.0.0.2"]);
 }
 
@@ -141,9 +141,9 @@ fn group_with_data(report: NodeReport, lineage: &str) -> Scene {
     scene.data(1, report);
     scene.pod(1).lineage = Lineage::read(lineage).map_or(Answer::NotAsked, Answer::Given);
     assert_eq!(next_stage(&mut scene), Stage::Promoted);
-    scene.wanted.master.follow.origin = None;
+    scene.desired.master.follow.origin = None;
     scene
-        .wanted
+        .desired
         .master
         .follow
         .backup
@@ -177,7 +177,7 @@ fn the_data_on_the_volumes_is_recorded_with_the_bootstrap() {
     ] {
         let mut scene = group_with_data(report, lineage);
         assert_eq!(only("Promote", pass(&mut scene)), ["Promote 10.0.0.2"]);
-        let recorded = scene.seen.status.restore.unwrap().history;
+        let recorded = scene.observed.status.restore.unwrap().history;
         assert_eq!(recorded.as_deref(), Some(expected), "{lineage}");
     }
 }
@@ -186,21 +186,21 @@ fn the_data_on_the_volumes_is_recorded_with_the_bootstrap() {
 fn a_group_without_restore_when_empty_records_retained_data_but_no_empty_start() {
     for (has_data, expected) in [(true, Some("c:90")), (false, None)] {
         let mut scene = Scene::fresh(3, 3);
-        scene.wanted.master.follow.backup = Some(link(false));
+        scene.desired.master.follow.backup = Some(link(false));
         if has_data {
             scene.data(1, restarted("c", 90, 5));
         }
         assert_eq!(only("Promote", pass(&mut scene)).len(), 1);
         pass(&mut scene);
-        let recorded = scene.seen.status.restore.and_then(|it| it.history);
+        let recorded = scene.observed.status.restore.and_then(|it| it.history);
         assert_eq!(recorded.as_deref(), expected);
     }
 }
 
 fn recorded_history(scene: &mut Scene) -> Option<String> {
-    scene.wanted.master.follow.backup = Some(link(false));
+    scene.desired.master.follow.backup = Some(link(false));
     pass(scene);
-    scene.seen.status.restore.clone()?.history
+    scene.observed.status.restore.clone()?.history
 }
 
 #[test]
@@ -233,7 +233,7 @@ fn retained_data_is_recorded_with_the_creation_time_of_its_pvc() {
         },
     };
     scene.pod(1).facts.claim = Some(claim.name.clone());
-    scene.seen.claims.insert(1, claim);
+    scene.observed.claims.insert(1, claim);
     let recorded = recorded_history(&mut scene);
     assert_eq!(recorded.as_deref(), Some("c:90 pvc-created:1234"));
 }
@@ -242,7 +242,7 @@ fn retained_data_is_recorded_with_the_creation_time_of_its_pvc() {
 fn the_data_of_a_running_master_is_recorded_only_if_it_is_adopted() {
     let mut scene = Scene::settled(3, 3);
     assert_eq!(recorded_history(&mut scene), None);
-    scene.seen.status = crate::api::PipelineStatus::default();
+    scene.observed.status = crate::api::PipelineStatus::default();
     scene.pod(0).lineage = Answer::Given(Lineage::read("master log lineage:90 a").unwrap());
     for _ in 0..2 {
         assert_eq!(recorded_history(&mut scene).as_deref(), Some("a lineage"));
@@ -252,9 +252,9 @@ fn the_data_of_a_running_master_is_recorded_only_if_it_is_adopted() {
 #[test]
 fn an_archiver_that_would_not_compare_the_data_delays_the_bootstrap_only_briefly() {
     let mut scene = group_with_data(loaded(5), "");
-    scene.seen.movers[0].task = Task::Archive;
+    scene.observed.movers[0].task = Task::Archive;
     assert_eq!(only("Promote", pass(&mut scene)), NOTHING);
-    scene.seen.time += jiff::SignedDuration::from_secs(30);
+    scene.observed.time += jiff::SignedDuration::from_secs(30);
     assert_eq!(only("Promote", pass(&mut scene)), ["Promote 10.0.0.2"]);
 }
 
@@ -270,7 +270,7 @@ fn a_bootstrap_is_held_only_if_the_group_has_newer_backups() {
         let mut scene = new_group(OwnStore::Check, &own);
         assert_eq!(next_stage(&mut scene), Stage::Pending);
         read_from(&mut scene, "old", None, &own);
-        scene.seen.movers[0].store = Some("own".to_owned());
+        scene.observed.movers[0].store = Some("own".to_owned());
         assert_eq!(
             next_stage(&mut scene),
             Stage::Pending,
@@ -280,7 +280,7 @@ fn a_bootstrap_is_held_only_if_the_group_has_newer_backups() {
         if is_held {
             assert_eq!(next_stage(&mut scene), Stage::Pending);
             assert_eq!(reason(&mut scene), degraded("ExistingData"));
-            scene.seen.order = Some("replace".to_owned());
+            scene.observed.order = Some("replace".to_owned());
             assert!(scene.plan().answers[0].granted);
         }
         assert_eq!(next_stage(&mut scene), Stage::Following);
@@ -304,7 +304,7 @@ fn an_unreadable_store_or_an_older_state_of_the_same_store_holds_a_bootstrap() {
 /// A group whose data pods were all recreated empty, after it has stopped its Dukes to restore itself.
 fn emptied_group(status: &Value) -> Scene {
     let mut scene = Scene::settled(3, 3);
-    scene.wanted.master.follow.backup = Some(link(true));
+    scene.desired.master.follow.backup = Some(link(true));
     scene.dukes_forget();
     for ordinal in 0..3 {
         let pod = &mut scene.pod(ordinal).facts;
@@ -314,9 +314,9 @@ fn emptied_group(status: &Value) -> Scene {
     assert_eq!(only("Promote", pass(&mut scene)), NOTHING);
     read_from(&mut scene, "own", Some(OwnStore::Restore), status);
     assert_eq!(next_stage(&mut scene), Stage::Demoting);
-    scene.seen.dukes.clear();
+    scene.observed.dukes.clear();
     assert_eq!(next_stage(&mut scene), Stage::Pending);
-    scene.seen.dukes = (0..3).map(duke_pod).collect();
+    scene.observed.dukes = (0..3).map(duke_pod).collect();
     scene
 }
 
@@ -330,13 +330,16 @@ fn a_group_that_lost_all_pods_restores_itself_and_reports_what_may_be_missing() 
     all_report(&mut scene, &restarted(HISTORY, 100, 1));
     assert_eq!(only("Promote", pass(&mut scene)), ["Promote 10.0.0.1"]);
     scene.data(0, master(100));
-    let recorded = [scene.seen.status.seed_generation, scene.seen.status.epoch];
+    let recorded = [
+        scene.observed.status.seed_generation,
+        scene.observed.status.epoch,
+    ];
     let [generation, epoch] = recorded.map(|it| it.unwrap().cast_unsigned());
     scene.dukes_know(0, generation, epoch);
     let (_, message, _) = scene.said(ConditionType::Restored);
     assert!(message.ends_with("; writes may be missing"), "{message}");
     let status = scene.plan().status;
-    let events = event::of_change(&scene.seen.status, &status);
+    let events = event::of_change(&scene.observed.status, &status);
     assert!(events.iter().any(|it| it.reason == "RestoreIncomplete"));
     assert_ne!(
         condition::holds(&status.conditions, ConditionType::DataLost),
@@ -349,12 +352,12 @@ fn a_group_that_lost_all_pods_and_finds_no_backup_reports_the_loss() {
     let mut scene = emptied_group(&failure("BackupNotFound"));
     assert_eq!(next_stage(&mut scene), Stage::Promoted);
     (
-        scene.wanted.master.follow.origin,
-        scene.wanted.master.follow.own_store,
+        scene.desired.master.follow.origin,
+        scene.desired.master.follow.own_store,
     ) = (None, None);
     assert_eq!(only("Promote", pass(&mut scene)).len(), 1);
     assert_eq!(
-        condition::holds(&scene.seen.status.conditions, ConditionType::DataLost),
+        condition::holds(&scene.observed.status.conditions, ConditionType::DataLost),
         Some(true)
     );
 }

@@ -17,8 +17,8 @@ fn the_setting_that_a_warning_names_ends_it() {
 
     let (_, setting) = message.split_once("the source has ").unwrap();
     let words: Vec<&str> = setting.split([' ', '"']).collect();
-    scene.wanted.config.live = [(words[0].to_owned(), words[2].to_owned())].into();
-    let config = scene.wanted.config.live.clone();
+    scene.desired.config.live = [(words[0].to_owned(), words[2].to_owned())].into();
+    let config = scene.desired.config.live.clone();
     all_report(
         &mut scene,
         &NodeReport {

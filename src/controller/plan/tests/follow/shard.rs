@@ -6,7 +6,7 @@ use crate::api::{ShardSpec, shard::Shard};
 fn hold(scene: &mut Scene, holds: bool) {
     let mut spec = ShardSpec::default();
     spec.backups.hold_promotion = holds;
-    scene.wanted.shard = Some(Shard { spec });
+    scene.desired.shard = Some(Shard { spec });
 }
 
 #[test]
@@ -15,7 +15,7 @@ fn a_survey_reports_the_slot_map_and_changes_no_server() {
     hold(&mut scene, true);
     mover_reports(&mut scene, &json!({"slotMap": ["0-9", "10-16383"]}));
     assert_eq!(next_stage(&mut scene), Stage::Pending);
-    let found = scene.seen.status.shard.unwrap().restore_slot_map;
+    let found = scene.observed.status.shard.unwrap().restore_slot_map;
     assert_eq!(json!(found), json!(["0-9", "10-16383"]));
 }
 

@@ -14,7 +14,7 @@ fn spec(scene: &mut Scene) -> &mut ShardSpec {
         slots: SLOTS.parse().unwrap(),
         ..ShardSpec::default()
     };
-    &mut scene.wanted.shard.get_or_insert(Shard { spec }).spec
+    &mut scene.desired.shard.get_or_insert(Shard { spec }).spec
 }
 
 fn link_reports(scene: &mut Scene, mut status: Value, slots: Option<&str>) {
@@ -33,7 +33,15 @@ fn surveying(slot_map: &[String]) -> Scene {
 }
 
 fn reported_map(scene: &Scene) -> Value {
-    json!(scene.seen.status.shard.as_ref().unwrap().source_slot_map)
+    json!(
+        scene
+            .observed
+            .status
+            .shard
+            .as_ref()
+            .unwrap()
+            .source_slot_map
+    )
 }
 
 #[test]
@@ -92,7 +100,7 @@ fn a_shard_waits_for_the_others_and_then_checks_the_fence_again() {
     partial["partialFence"] = json!("a replica");
     assert!(!is_ready(&mut scene, partial));
     let expected = format!("{AWAITS_FENCE}; a replica");
-    assert_eq!(scene.seen.status.waiting_for, [expected]);
+    assert_eq!(scene.observed.status.waiting_for, [expected]);
     link_reports(&mut scene, fenced(HISTORY, 100), Some(SLOTS));
     assert_eq!(next_stage(&mut scene), Stage::Promoting);
 }
@@ -101,7 +109,7 @@ fn a_shard_waits_for_the_others_and_then_checks_the_fence_again() {
 fn next_value(scene: &mut Scene, mut report: NodeReport, name: &str, value: &str) -> String {
     report.config.insert(name.to_owned(), value.to_owned());
     scene.data(0, report);
-    let steps = timers::steps(&Situation::of(&scene.wanted, &scene.seen));
+    let steps = timers::steps(&GroupView::of(&scene.desired, &scene.observed));
     let Some(Action::Server(_, ServerCommand::SetNode { value, .. })) =
         steps.first().map(|it| &it.action)
     else {
@@ -115,7 +123,7 @@ fn a_standby_expects_the_heartbeat_of_a_default_server_until_its_promotion() {
     let (mut scene, name) = (standby(), "repl-ping-replica-period");
     assert_eq!(next_value(&mut scene, copy(100), name, "1"), "11");
     assert_eq!(next_value(&mut scene, copy(100), name, "5"), "5");
-    scene.seen.status.standby = None;
+    scene.observed.status.standby = None;
     assert_eq!(next_value(&mut scene, copy(100), name, "11"), "1");
 }
 
@@ -129,7 +137,7 @@ fn only_the_first_master_of_a_standby_skips_the_rejoin_delay() {
         (Stage::Promoted, "fail", "500", "15000"),
     ] {
         let (mut scene, mut report) = (standby(), master(100));
-        scene.seen.status.standby.as_mut().unwrap().stage = stage;
+        scene.observed.status.standby.as_mut().unwrap().stage = stage;
         report.cluster = Some(ClusterReport {
             view: View::parse("a :1@2 myself,master - 0 0 1 connected 0-9\n").unwrap(),
             state: Some(state.to_owned()),

@@ -3,7 +3,7 @@
 use k8s_openapi::api::core::v1::ConfigMap;
 
 use super::*;
-use crate::controller::memory::Memory;
+use crate::controller::state::ReconcileState;
 
 fn assign(scene: &mut Scene, ordinal: u16, address: Option<&str>) {
     let name = format!("external-pod-tea-{ordinal}");
@@ -13,7 +13,7 @@ fn assign(scene: &mut Scene, ordinal: u16, address: Option<&str>) {
         "metadata": {
             "name": name,
             "labels": { (label::EXTERNAL): "Pod" },
-            "creationTimestamp": scene.seen.time.to_string(),
+            "creationTimestamp": scene.observed.time.to_string(),
         },
         "spec": {
             "type": "LoadBalancer",
@@ -23,8 +23,8 @@ fn assign(scene: &mut Scene, ordinal: u16, address: Option<&str>) {
         "status": { "loadBalancer": { "ingress": [{ (field): address }] } },
     });
     let object = Object::from(Service::decode_value(&service).unwrap());
-    scene.seen.live.insert(object.id(), object);
-    scene.wanted.discovery.external.push(name);
+    scene.observed.live.insert(object.id(), object);
+    scene.desired.discovery.external.push(name);
 }
 
 fn address(ordinal: u16) -> String {
@@ -34,11 +34,11 @@ fn address(ordinal: u16) -> String {
 /// The last pod's load balancer is pending.
 fn exposing() -> Scene {
     let mut scene = shard::settled();
-    let created = scene.seen.time.to_string();
+    let created = scene.observed.time.to_string();
     let own = json!({ "metadata": { "name": "pipeline-tea", "creationTimestamp": created } });
     let own = Object::from(Service::decode_value(&own).unwrap());
-    scene.seen.live.insert(own.id(), own);
-    scene.wanted.discovery.hostnames = Some(Request {
+    scene.observed.live.insert(own.id(), own);
+    scene.desired.discovery.hostnames = Some(Request {
         domain: "n.svc".to_owned(),
         has_own_certificate: true,
         has_pod_services: false,
@@ -61,7 +61,7 @@ fn exposed() -> Scene {
     assign(&mut scene, 2, Some(&address(2)));
     servers_have(&mut scene, HOSTNAME, address);
     servers_have(&mut scene, ENDPOINT_TYPE, |_| "hostname".to_owned());
-    scene.seen.peers.shards[0].announce = Some(Announce::Hostname);
+    scene.observed.peers.shards[0].announce = Some(Announce::Hostname);
     assert_eq!(set(&mut scene), [""; 0]);
     assert_eq!(scene.said(ConditionType::Exposed).0, "AsWanted");
     scene
@@ -79,7 +79,7 @@ fn clients_get_pod_ips_until_every_pod_of_the_cluster_has_an_address() {
     assert_eq!(set(&mut scene), [format!("{HOSTNAME} 192.0.2.0")]);
     servers_have(&mut scene, HOSTNAME, address);
     assert_eq!(scene.said(ConditionType::Exposed).0, "NotYet");
-    scene.seen.peers.shards[0].announce = Some(Announce::Ip);
+    scene.observed.peers.shards[0].announce = Some(Announce::Ip);
     assert_eq!(set(&mut scene), [format!("{ENDPOINT_TYPE} hostname")]);
     assert!(decide(&mut scene).services.is_empty());
 }
@@ -93,26 +93,29 @@ fn an_address_stays_until_it_is_replaced_or_the_spec_withdraws_it() {
     assign(&mut scene, 0, Some("192.0.2.9"));
     assert_eq!(set(&mut scene), [format!("{HOSTNAME} 192.0.2.9")]);
 
-    scene.wanted.discovery.external.clear();
+    scene.desired.discovery.external.clear();
     let mut scene = asking(scene, 60);
     assert_eq!(set(&mut scene), [format!("{HOSTNAME} pod-tea-0.n.svc")]);
-    scene.wanted.discovery.hostnames = None;
+    scene.desired.discovery.hostnames = None;
     assert!(set(&mut scene).contains(&format!("{ENDPOINT_TYPE} ip")));
 }
 
 #[test]
 fn added_pods_and_shards_wait_for_their_addresses() {
     let mut scene = exposed();
-    scene.wanted.data = 4;
+    scene.desired.data = 4;
     assign(&mut scene, 3, None);
     assert_eq!(decide(&mut scene).limit(4), 3);
     assign(&mut scene, 3, Some(&address(3)));
     assert_eq!(decide(&mut scene).limit(4), 4);
 
     let mut scene = exposing();
-    scene.seen.data.clear();
-    scene.seen.live.retain(|id, _| id.name != "pipeline-tea");
-    scene.seen.peers.shards[0].announce = Some(Announce::Hostname);
+    scene.observed.data.clear();
+    scene
+        .observed
+        .live
+        .retain(|id, _| id.name != "pipeline-tea");
+    scene.observed.peers.shards[0].announce = Some(Announce::Hostname);
     assert!(decide(&mut scene).withholds_pods());
     assign(&mut scene, 2, Some(&address(2)));
     assert!(!decide(&mut scene).withholds_pods());
@@ -120,8 +123,8 @@ fn added_pods_and_shards_wait_for_their_addresses() {
 
 /// Continues so many seconds later in a restarted operator.
 fn after(scene: &mut Scene, seconds: i64) {
-    scene.seen.time += SignedDuration::from_secs(seconds);
-    scene.memory = Memory::default();
+    scene.observed.time += SignedDuration::from_secs(seconds);
+    scene.state = ReconcileState::default();
 }
 
 #[test]
@@ -134,7 +137,7 @@ fn a_new_address_is_announced_after_its_delay() {
         let mut scene = exposing();
         // The shard and its other Services are old.
         after(&mut scene, 1000);
-        scene.wanted.discovery.external_delay = configured.map(SignedDuration::from_secs);
+        scene.desired.discovery.external_delay = configured.map(SignedDuration::from_secs);
         assign(&mut scene, 2, Some(address));
         for step in [seconds - 1, 1] {
             assert_eq!(set(&mut scene), [""; 0]);
@@ -165,7 +168,7 @@ fn the_default_delay_applies_only_where_clients_have_other_addresses() {
     ] {
         let mut scene = exposing();
         after(&mut scene, age);
-        scene.seen.peers.shards[0].announce = peer;
+        scene.observed.peers.shards[0].announce = peer;
         assign(&mut scene, 2, Some(address));
         assert_eq!(decide(&mut scene).record.is_none(), is_delayed, "{case}");
     }
@@ -173,38 +176,38 @@ fn the_default_delay_applies_only_where_clients_have_other_addresses() {
     let mut scene = exposing();
     after(&mut scene, 1000);
     assign(&mut scene, 2, Some("a.example"));
-    (scene.wanted.shard, scene.wanted.discovery.hostnames) = (None, None);
+    (scene.desired.shard, scene.desired.discovery.hostnames) = (None, None);
     assert_eq!(scene.said(ConditionType::Exposed).0, "AsWanted");
 }
 
 #[test]
 fn an_added_pod_waits_for_the_delay_until_the_spec_lowers_it() {
     let mut scene = exposed();
-    scene.wanted.data = 4;
+    scene.desired.data = 4;
     assign(&mut scene, 3, Some("a.example"));
     after(&mut scene, 10);
     assert_eq!(decide(&mut scene).limit(4), 3);
-    scene.wanted.discovery.external_delay = Some(SignedDuration::ZERO);
+    scene.desired.discovery.external_delay = Some(SignedDuration::ZERO);
     assert_eq!(decide(&mut scene).limit(4), 4);
 }
 
 #[test]
 fn a_delay_withdraws_no_announced_address() {
     let mut scene = exposed();
-    scene.wanted.discovery.external_delay = Some(SignedDuration::from_hours(1));
-    let record = scene.seen.status.discovery.take();
+    scene.desired.discovery.external_delay = Some(SignedDuration::from_hours(1));
+    let record = scene.observed.status.discovery.take();
     assert_eq!(scene.said(ConditionType::Exposed).0, "AsWanted");
     // Without the status, only the file has a silent server's address.
-    scene.seen.status.discovery = None;
+    scene.observed.status.discovery = None;
     scene.mute_data(1);
     assert_eq!(scene.said(ConditionType::Exposed).0, "AddressPending");
     let file = format!("{HOSTNAME} {}\n", address(1));
     let files = json!({ "metadata": { "name": "pipeline-tea" }, "data": { "own": file } });
     let files = Object::from(ConfigMap::decode_value(&files).unwrap());
-    scene.seen.live.insert(files.id(), files);
+    scene.observed.live.insert(files.id(), files);
     assert_eq!(scene.said(ConditionType::Exposed).0, "AsWanted");
 
-    scene.seen.status.discovery = record;
+    scene.observed.status.discovery = record;
 
     assign(&mut scene, 0, Some("192.0.2.9"));
     assert_eq!(set(&mut scene), [""; 0]);

@@ -33,7 +33,7 @@ fn forced() -> Scene {
 }
 
 fn kubelet(scene: &mut Scene, kubelet: Kubelet) {
-    scene.seen.kubelets = [("node-1".to_owned(), kubelet)].into();
+    scene.observed.kubelets = [("node-1".to_owned(), kubelet)].into();
 }
 
 fn ready(renewed: &str) -> Kubelet {
@@ -52,7 +52,7 @@ fn a_forced_deletion_on_a_silent_node_proves_nothing() {
         (ready("09:00:00"), "has not reported since"),
     ] {
         let mut scene = forced();
-        assert_eq!(nodes_to_ask(&scene.wanted, &scene.seen), ["node-1"]);
+        assert_eq!(nodes_to_ask(&scene.desired, &scene.observed), ["node-1"]);
         kubelet(&mut scene, known);
         for _ in 0..3 {
             let said = outcome(&mut scene);
@@ -77,7 +77,7 @@ fn a_kubelet_that_speaks_after_the_removal_has_stopped_the_pod() {
     kubelet(&mut scene, ready("09:00:10"));
     assert_eq!(outcome(&mut scene), "pipeline-tea-2");
     // An operator that has just started has not seen when the pod vanished.
-    scene.memory = crate::controller::memory::Memory::default();
+    scene.state = crate::controller::state::ReconcileState::default();
     assert!(outcome(&mut scene).starts_with("waits: "));
 }
 
@@ -93,7 +93,7 @@ fn a_kubelet_that_starts_another_pod_after_the_removal_has_stopped_the_pod() {
     // It was there before, and is reported to run only now.
     scene.duke(1).facts.phase = Phase::Running;
     assert_eq!(outcome(&mut scene), "pipeline-tea-2");
-    scene.memory = crate::controller::memory::Memory::default();
+    scene.state = crate::controller::state::ReconcileState::default();
     assert!(
         outcome(&mut scene).starts_with("waits: "),
         "it ran when the pod was missed"
@@ -105,7 +105,7 @@ fn a_pod_is_dead_when_somebody_who_must_know_says_so() {
     let mut gone = forced();
     kubelet(&mut gone, Kubelet::Gone);
     let mut stopped = forced();
-    stopped.seen.ended = [recorded(0).uid].into();
+    stopped.observed.ended = [recorded(0).uid].into();
     let mut succeeded = forced();
     succeeded.pod(0).facts.node = Some("node-1".to_owned());
     for (row, mut scene) in [
@@ -141,9 +141,9 @@ fn with_fewer_than_a_majority_all_others_must_be_known_dead() {
         scene.dukes_forget();
         scene.data(0, master(100));
         for ordinal in [2_u16, 3, 4] {
-            scene.seen.status.data_nodes[usize::from(ordinal)].node = "node-9".to_owned();
+            scene.observed.status.data_nodes[usize::from(ordinal)].node = "node-9".to_owned();
         }
-        scene.seen.data.truncate(2);
+        scene.observed.data.truncate(2);
         scene
     };
     let mut scene = cut_off();
@@ -153,9 +153,9 @@ fn with_fewer_than_a_majority_all_others_must_be_known_dead() {
         "{said}"
     );
     kubelet(&mut scene, Kubelet::NotReady);
-    scene.seen.kubelets = [("node-9".to_owned(), Kubelet::NotReady)].into();
+    scene.observed.kubelets = [("node-9".to_owned(), Kubelet::NotReady)].into();
     assert!(outcome(&mut scene).starts_with("waits: 2 of the required 3"));
-    scene.seen.kubelets = [("node-9".to_owned(), Kubelet::Gone)].into();
+    scene.observed.kubelets = [("node-9".to_owned(), Kubelet::Gone)].into();
     assert_eq!(outcome(&mut scene), "pipeline-tea-0");
 }
 
@@ -164,7 +164,7 @@ fn kubelets_are_asked_only_when_a_group_needs_a_master() {
     let mut scene = Scene::settled(3, 3);
     scene.pod(2).facts.uid = "new".to_owned();
     scene.pod(2).facts.node = Some("node-4".to_owned());
-    assert_eq!(nodes_to_ask(&scene.wanted, &scene.seen), [""; 0]);
+    assert_eq!(nodes_to_ask(&scene.desired, &scene.observed), [""; 0]);
 }
 
 #[test]
@@ -186,11 +186,11 @@ fn the_record_follows_whom_the_master_has_in_sync() {
     assert_eq!(uids(&mut scene)[2], (old, true));
     scene.data(2, follower(0, 100));
     assert_eq!(uids(&mut scene)[2], ("new".to_owned(), true));
-    scene.seen.status = scene.plan().status;
+    scene.observed.status = scene.plan().status;
     scene.data(2, orphan(0, 90));
     assert_eq!(uids(&mut scene)[2], ("new".to_owned(), false));
     // Without a master that answers nothing is known, and the record stays.
-    scene.seen.status = scene.plan().status;
+    scene.observed.status = scene.plan().status;
     scene.data(0, blank());
     scene.data(2, follower(0, 100));
     assert_eq!(uids(&mut scene)[2], ("new".to_owned(), false));
@@ -212,7 +212,10 @@ fn a_link_to_a_master_whose_kubelet_saw_it_end_is_no_sign_of_life() {
         scene.data(2, orphan(0, 95));
         for (report, has_ended) in [(silent.clone(), false), (follower(0, offset), true)] {
             scene.data(1, report);
-            scene.seen.ended.extend(has_ended.then(|| recorded(0).uid));
+            scene
+                .observed
+                .ended
+                .extend(has_ended.then(|| recorded(0).uid));
             let said = outcome(&mut scene);
             assert!(
                 said.starts_with("waits: pipeline-tea-1 is replicating"),

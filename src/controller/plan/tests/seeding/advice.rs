@@ -19,7 +19,7 @@ use crate::{
 #[test]
 fn creating_a_healthy_group_raises_no_warning() {
     let mut scene = Scene::fresh(3, 3);
-    scene.seen.selected.clear();
+    scene.observed.selected.clear();
     let stages: [fn(&mut Scene); 6] = [
         |scene| (0..3).for_each(|ordinal| scene.mute_data(ordinal)),
         |scene| (0..3).for_each(|ordinal| scene.data(ordinal, blank())),
@@ -29,19 +29,19 @@ fn creating_a_healthy_group_raises_no_warning() {
         },
         |scene| (1..3).for_each(|ordinal| scene.data(ordinal, syncing(0))),
         |scene| (1..3).for_each(|ordinal| scene.data(ordinal, follower(0, 0))),
-        |scene| scene.seen.selected = [node(0).ip()].into(),
+        |scene| scene.observed.selected = [node(0).ip()].into(),
     ];
     for stage in stages {
         stage(&mut scene);
         let plan = scene.plan();
         let status = recorded_seed(&plan).unwrap_or(&plan.status).clone();
         let of_steps = plan.steps.iter().filter_map(event::of_step);
-        for event in of_steps.chain(event::of_change(&scene.seen.status, &status)) {
+        for event in of_steps.chain(event::of_change(&scene.observed.status, &status)) {
             assert_eq!(event.type_, EventType::Normal, "{:?}", event.note);
         }
-        scene.seen.status = status;
+        scene.observed.status = status;
     }
-    assert_eq!(scene.seen.status.phase, Some(Phase::Ready));
+    assert_eq!(scene.observed.status.phase, Some(Phase::Ready));
 }
 
 #[test]
@@ -65,7 +65,7 @@ fn data_loss_is_offered_only_when_a_starting_pod_is_stuck() {
             assert_eq!(said.contains("accept-data-loss"), is_offered, "{said}");
         }
         scene.pod(1).facts.terminating = true;
-        scene.pod(1).facts.gone_by = Some(scene.seen.time);
+        scene.pod(1).facts.gone_by = Some(scene.observed.time);
         assert!(!outcome(&mut scene).contains("accept-data-loss"));
     }
 }
@@ -77,14 +77,14 @@ fn deleting_a_node_is_suggested_only_when_its_dukes_are_stuck_terminating() {
         scene.mute_duke(index);
         scene.duke(index).facts.ready = false;
         scene.duke(index).facts.terminating = true;
-        scene.duke(index).facts.gone_by = Some(scene.seen.time + Duration::from_secs(30));
+        scene.duke(index).facts.gone_by = Some(scene.observed.time + Duration::from_secs(30));
     }
     for is_suggested in [false, true] {
         let status = format!("{:?}", scene.plan().status);
         for advice in ["delete node", "taint"] {
             assert_eq!(status.contains(advice), is_suggested, "{advice}: {status}");
         }
-        scene.seen.time += Duration::from_mins(2);
+        scene.observed.time += Duration::from_mins(2);
     }
 }
 
@@ -96,8 +96,8 @@ fn tainting_a_node_is_suggested_only_when_it_is_not_ready() {
         (Kubelet::NotReady, true),
     ] {
         let mut scene = forgotten([blank(), blank(), blank()]);
-        scene.seen.data.remove(0);
-        scene.seen.kubelets.insert("node-1".to_owned(), kubelet);
+        scene.observed.data.remove(0);
+        scene.observed.kubelets.insert("node-1".to_owned(), kubelet);
         let said = outcome(&mut scene);
         assert!(said.starts_with("waits: "), "{said}");
         assert_eq!(said.contains("taint"), is_suggested, "{said}");
@@ -112,9 +112,9 @@ fn in_back_off() -> [Scene; 2] {
         scene.crash(0);
         scene.pod(0).facts.trouble = Some("OOMKilled".to_owned());
         scene.pod(0).facts.restart = Some(Restart::Due(Some(
-            scene.seen.time + Duration::from_secs(20),
+            scene.observed.time + Duration::from_secs(20),
         )));
-        scene.seen.status = scene.plan().status;
+        scene.observed.status = scene.plan().status;
         scene.wait(Duration::from_mins(5));
         scene
     })
@@ -130,9 +130,9 @@ fn back_off_is_reported_as_waiting_with_a_stable_status() {
             said.contains(expected) && !said.contains("accept-data-loss"),
             "{said}"
         );
-        scene.seen.time += Duration::from_secs(10);
-        assert_eq!(scene.plan().status, scene.seen.status);
-        scene.pod(0).facts.restart = Some(Restart::Done(scene.seen.time));
+        scene.observed.time += Duration::from_secs(10);
+        assert_eq!(scene.plan().status, scene.observed.status);
+        scene.pod(0).facts.restart = Some(Restart::Done(scene.observed.time));
         assert!(!outcome(&mut scene).contains("accept-data-loss"));
     }
 }
@@ -144,7 +144,7 @@ fn data_loss_is_offered_when_waiting_for_a_restart_does_not_help() {
         |scene| scene.pod(0).facts.restart = None,
         |scene| {
             scene.pod(0).facts.restart =
-                Some(Restart::Done(scene.seen.time - Duration::from_mins(1)));
+                Some(Restart::Done(scene.observed.time - Duration::from_mins(1)));
         },
     ];
     for change in changes {

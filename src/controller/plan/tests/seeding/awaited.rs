@@ -7,7 +7,7 @@ use super::{
 };
 use crate::controller::{
     observe::{Answer, Phase},
-    plan::{input::view::Situation, master::membership::Membership},
+    plan::{input::view::GroupView, master::membership::Membership},
 };
 
 /// The master is down, and only a replica that lags is in reach.
@@ -16,7 +16,7 @@ fn waiting(has_volumes: bool) -> Scene {
     for ordinal in (0..3).filter(|_| has_volumes) {
         let uid = format!("volume-{ordinal}");
         claim(&mut scene, ordinal, &uid, false);
-        scene.seen.status.data_nodes[usize::from(ordinal)].claim = Some(uid);
+        scene.observed.status.data_nodes[usize::from(ordinal)].claim = Some(uid);
     }
     scene.mute_data(0);
     scene.mute_data(1);
@@ -33,7 +33,7 @@ fn make_anew(scene: &mut Scene, ordinal: u16) {
 
 #[track_caller]
 fn assert_listed(scene: &Scene, nodes: &[u16]) {
-    let lists = Membership::of(&Situation::of(&scene.wanted, &scene.seen)).unwrap();
+    let lists = Membership::of(&GroupView::of(&scene.desired, &scene.observed)).unwrap();
     assert_eq!(lists.nodes, nodes.iter().copied().map(node).collect());
 }
 
@@ -66,7 +66,7 @@ fn an_address_stays_until_its_volume_is_at_another_one_or_deleted() {
     scene.pod(0).facts.phase = Phase::Running;
     scene.data(0, restarted("lineage", 50, 5));
     assert_listed(&scene, &[20, 1, 2]);
-    scene.seen.claims.get_mut(&1).unwrap().leaving = true;
+    scene.observed.claims.get_mut(&1).unwrap().leaving = true;
     assert_listed(&scene, &[20, 2]);
 }
 

@@ -34,7 +34,7 @@ fn where_writes_were_confirmed_enough_have_to_be_left_that_confirmed_them() {
         (AckedDurable, &log, None),
     ] {
         let mut scene = forgotten(said.clone());
-        scene.wanted.master.durability = durability;
+        scene.desired.master.durability = durability;
         assert_eq!(
             after_patience(&mut scene, chosen),
             Ok(()),
@@ -48,7 +48,7 @@ fn a_process_that_was_never_seen_is_no_witness() {
     let mut next = orphan(0, 80);
     next.run_id = "next".to_owned();
     let mut scene = forgotten([blank(), next, orphan(0, 95)]);
-    scene.wanted.master.durability = Durability::Acked;
+    scene.desired.master.durability = Durability::Acked;
     assert_eq!(after_patience(&mut scene, None), Ok(()));
 }
 
@@ -60,8 +60,8 @@ fn a_process_whose_link_was_up_is_no_witness_before_it_has_caught_up() {
         (None, None),
     ] {
         let mut scene = forgotten([blank(), orphan(0, 80), orphan(0, 95)]);
-        scene.wanted.master.durability = Durability::Acked;
-        scene.seen.status.data_nodes[1].caught_up = caught_up.map(str::to_owned);
+        scene.desired.master.durability = Durability::Acked;
+        scene.observed.status.data_nodes[1].caught_up = caught_up.map(str::to_owned);
         assert_eq!(after_patience(&mut scene, chosen), Ok(()), "{caught_up:?}");
     }
 }
@@ -69,9 +69,9 @@ fn a_process_whose_link_was_up_is_no_witness_before_it_has_caught_up() {
 #[test]
 fn a_process_is_recorded_as_caught_up_on_the_word_of_a_duke_that_knows_the_master() {
     let mut scene = Scene::settled(3, 3);
-    scene.wanted.master.durability = Durability::Acked;
+    scene.desired.master.durability = Durability::Acked;
     let at_rest = scene.plan().requeue;
-    scene.seen.status.data_nodes[1].caught_up = Some("crashed".to_owned());
+    scene.observed.status.data_nodes[1].caught_up = Some("crashed".to_owned());
     for duke in 0..3 {
         for node in &mut scene.report(duke).nodes {
             node.caught_up = None;
@@ -96,9 +96,9 @@ fn a_process_is_recorded_as_caught_up_on_the_word_of_a_duke_that_knows_the_maste
 /// A group of which the Dukes say that too few are left that confirmed writes; its last master is back with its log.
 fn back_with_its_log(durability: Durability, appendfsync: &str) -> Scene {
     let mut scene = Scene::settled(3, 3);
-    scene.wanted.master.durability = durability;
+    scene.desired.master.durability = durability;
     let live = ("appendfsync".to_owned(), appendfsync.to_owned());
-    scene.wanted.config.live.extend([live]);
+    scene.desired.config.live.extend([live]);
     let said = [restarted("log", 1, 7), orphan(0, 80), blank()];
     for (ordinal, report) in (0..).zip(said) {
         scene.data(ordinal, report);
@@ -143,9 +143,9 @@ fn a_log_of_all_confirmed_writes_goes_on_while_the_dukes_remember_whose_it_is() 
 #[test]
 fn a_class_that_is_raised_in_an_outage_says_nothing_of_the_writes_before() {
     let mut healthy = Scene::settled(3, 3);
-    healthy.wanted.master.durability = Durability::Acked;
+    healthy.desired.master.durability = Durability::Acked;
     let mut scene = back_with_its_log(Durability::AckedDurable, "always");
-    scene.seen.status.durability = healthy.plan().status.durability;
+    scene.observed.status.durability = healthy.plan().status.durability;
     assert_eq!(after_patience(&mut scene, None), Ok(()));
 }
 
@@ -153,13 +153,13 @@ fn a_class_that_is_raised_in_an_outage_says_nothing_of_the_writes_before() {
 fn a_log_that_was_synced_once_a_second_is_not_made_complete_by_a_later_spec() {
     for (then, chosen) in [("everysec", None), ("always", Some(0))] {
         let (mut healthy, mut report) = (Scene::settled(3, 3), master(100));
-        healthy.wanted.master.durability = Durability::AckedDurable;
+        healthy.desired.master.durability = Durability::AckedDurable;
         report
             .config
             .insert("appendfsync".to_owned(), then.to_owned());
         healthy.data(0, report);
         let mut scene = back_with_its_log(Durability::AckedDurable, "always");
-        scene.seen.status.append_fsync = healthy.plan().status.append_fsync;
+        scene.observed.status.append_fsync = healthy.plan().status.append_fsync;
         assert_eq!(after_patience(&mut scene, chosen), Ok(()), "{then}");
     }
 }
@@ -205,7 +205,7 @@ fn a_log_at_the_remembered_address_does_not_go_on_beside_writes_of_a_later_maste
 fn a_seeding_by_a_log_is_not_gone_on_with_by_whoever_is_at_its_address_later() {
     for (ordinal, run_id, goes_on) in [(0, "run", true), (0, "next", false), (2, "next", false)] {
         let mut scene = back_with_its_log(Durability::AckedDurable, "always");
-        scene.seen.status = recorded_seed(&scene.plan()).unwrap().clone();
+        scene.observed.status = recorded_seed(&scene.plan()).unwrap().clone();
         scene.dukes_forget();
         let mut log = restarted("log", 1, 7);
         run_id.clone_into(&mut log.run_id);
@@ -228,7 +228,7 @@ fn the_log_is_that_of_whom_the_dukes_remember_though_the_status_has_not_heard_of
     scene.dukes_know(1, 1, 9);
     dukes_refuse(&mut scene, "too few data nodes are left");
     assert_eq!(after_patience(&mut scene, Some(1)), Ok(()));
-    scene.seen.status.had_data = Some(true);
+    scene.observed.status.had_data = Some(true);
     scene.data(0, blank());
     let steps = scene.plan().steps;
     assert!(!steps.is_empty());
@@ -276,7 +276,7 @@ fn pods_that_were_stopped_in_good_order_have_all_that_they_confirmed() {
         (blank(), "master log a=95 intact", None),
     ] {
         let mut scene = forgotten([first.0.clone(), second, blank()]);
-        scene.wanted.master.durability = Durability::Acked;
+        scene.desired.master.durability = Durability::Acked;
         scene.pod(0).lineage = noted(first.1);
         scene.pod(1).lineage = noted(note);
         assert_eq!(after_patience(&mut scene, chosen), Ok(()), "{note}");
@@ -286,7 +286,7 @@ fn pods_that_were_stopped_in_good_order_have_all_that_they_confirmed() {
 #[test]
 fn a_copy_of_a_volume_that_was_stopped_in_good_order_has_confirmed_nothing() {
     let mut scene = forgotten([snapshot("a", 90), snapshot("a", 95), blank()]);
-    scene.wanted.master.durability = Durability::Acked;
+    scene.desired.master.durability = Durability::Acked;
     scene.pod(0).lineage = noted("replica snapshots a=90 intact");
     scene.pod(1).lineage = noted("master snapshots a=95 intact");
     scene.pod(0).facts.uid = "another".to_owned();
@@ -296,7 +296,7 @@ fn a_copy_of_a_volume_that_was_stopped_in_good_order_has_confirmed_nothing() {
 #[test]
 fn the_log_of_a_master_that_crashed_does_not_go_on_by_what_its_replicas_have_saved() {
     let mut scene = forgotten(["x", "y", "z"].map(|stream| restarted(stream, 1, 7)));
-    scene.wanted.master.durability = Durability::Acked;
+    scene.desired.master.durability = Durability::Acked;
     scene.pod(0).lineage = noted("master log a:90");
     scene.pod(1).lineage = noted("replica log a=150 intact");
     scene.pod(2).lineage = noted("replica log a=150 intact");
@@ -319,11 +319,11 @@ fn pods_that_were_stopped_in_good_order_count_although_the_dukes_remember_and_do
 fn where_a_log_would_decide_the_kubelet_of_the_lost_master_is_asked_and_then_a_person() {
     let mut scene = back_with_its_log(Durability::AckedDurable, "always");
     claim(&mut scene, 0, "kept", false);
-    scene.seen.status.data_nodes[0].claim = Some("kept".to_owned());
+    scene.observed.status.data_nodes[0].claim = Some("kept".to_owned());
     let facts = &mut scene.pod(0).facts;
     "another".clone_into(&mut facts.uid);
     (facts.ip, facts.node) = (Some(node(20).ip()), Some("elsewhere".to_owned()));
-    assert_eq!(nodes_to_ask(&scene.wanted, &scene.seen).len(), 1);
+    assert_eq!(nodes_to_ask(&scene.desired, &scene.observed).len(), 1);
     assert!(outcome(&mut scene).starts_with("waits: "));
     scene.wait(PATIENCE);
     assert!(outcome(&mut scene).starts_with("asks: "));
@@ -337,7 +337,7 @@ fn a_seeding_by_disks_that_reaches_no_duke_is_gone_on_with_however_often_that_fa
             scene.data(ordinal, snapshot("a", offset));
             scene.pod(ordinal).lineage = noted(&format!("replica snapshots a={offset} intact"));
         }
-        scene.seen.status = recorded_seed(&scene.plan()).unwrap().clone();
+        scene.observed.status = recorded_seed(&scene.plan()).unwrap().clone();
         let mut promoted = master(95);
         promoted.history = snapshot("a", 95).history;
         scene.data(chosen, promoted);
@@ -346,7 +346,7 @@ fn a_seeding_by_disks_that_reaches_no_duke_is_gone_on_with_however_often_that_fa
             let steps = scene.steps();
             assert!(steps.iter().any(|it| it.starts_with(&told)), "{steps:?}");
             let plan = scene.plan();
-            scene.seen.status = recorded_seed(&plan).unwrap_or(&plan.status).clone();
+            scene.observed.status = recorded_seed(&plan).unwrap_or(&plan.status).clone();
         }
     }
 }

@@ -14,7 +14,7 @@ use crate::{
 };
 
 fn order(scene: &mut Scene, pod: &str) {
-    scene.seen.order = Some(pod.to_owned());
+    scene.observed.order = Some(pod.to_owned());
 }
 
 /// A group that nobody can compare: the last master is empty, the others have their own histories.
@@ -56,7 +56,7 @@ fn a_human_may_choose_a_deleted_pod_that_no_kubelet_stops() {
     order(&mut scene, "pipeline-tea-1");
     scene.pod(1).facts.terminating = true;
     assert_ne!(outcome(&mut scene), "pipeline-tea-1");
-    let long_ago = scene.seen.time - jiff::SignedDuration::from_secs(60);
+    let long_ago = scene.observed.time - jiff::SignedDuration::from_secs(60);
     scene.pod(1).facts.gone_by = Some(long_ago);
     assert_eq!(outcome(&mut scene), "pipeline-tea-1");
 }
@@ -190,8 +190,13 @@ fn a_group_that_goes_on_empty_says_what_was_lost_until_a_human_accepts_it() {
         message,
     };
     let mut scene = Scene::settled(3, 3);
-    let now = scene.seen.time;
-    merge(&mut scene.seen.status.conditions, &[verdict], Some(1), now);
+    let now = scene.observed.time;
+    merge(
+        &mut scene.observed.status.conditions,
+        &[verdict],
+        Some(1),
+        now,
+    );
     let plan = scene.plan();
     assert_eq!(lost(&plan).unwrap().0, "True");
     assert_ne!(plan.status.phase, Some(Phase::Ready));
@@ -244,10 +249,10 @@ fn a_master_that_the_dukes_took_back_empty_is_a_loss_too() {
             "it {what}"
         );
 
-        scene.seen.status = plan.status;
+        scene.observed.status = plan.status;
         order(&mut scene, "pipeline-tea-0");
-        scene.seen.status = scene.plan().status;
-        scene.seen.order = None;
+        scene.observed.status = scene.plan().status;
+        scene.observed.order = None;
         assert_eq!(
             scene.plan().status.phase,
             Some(Phase::Ready),
@@ -259,7 +264,7 @@ fn a_master_that_the_dukes_took_back_empty_is_a_loss_too() {
 #[test]
 fn a_group_that_never_had_a_key_loses_nothing() {
     let mut scene = Scene::settled(3, 3);
-    scene.seen.status.had_data = None;
+    scene.observed.status.had_data = None;
     scene.dukes_forget();
     for ordinal in 0..3 {
         scene.data(ordinal, blank());
@@ -281,7 +286,7 @@ fn snapshots_are_less_than_what_a_master_had_that_is_gone_with_its_data() {
     // With the last master among those that were compared nothing is missing.
     scene.data(0, restarted("lineage", 44, 5));
     assert_eq!(lost(&scene.plan()), None);
-    scene.seen.status.last_master = Some(last_master(1));
+    scene.observed.status.last_master = Some(last_master(1));
     scene.data(0, blank());
     assert_eq!(lost(&scene.plan()), None);
 }

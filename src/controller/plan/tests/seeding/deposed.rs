@@ -16,7 +16,7 @@ use crate::{
 /// Pod 0 was cut off, and is back as the master that it was. Pod 1 had taken its place; it and pod 2 have nothing now.
 fn deposed() -> Scene {
     let mut scene = forgotten([master(100), blank(), blank()]);
-    let status = &mut scene.seen.status;
+    let status = &mut scene.observed.status;
     status.last_master = Some(last_master(1));
     status.histories.insert(0, "next".to_owned());
     status.data_nodes[0].in_sync = false;
@@ -83,7 +83,7 @@ fn a_deposed_master_that_has_all_that_is_left_goes_on_and_the_loss_is_told() {
 #[test]
 fn a_deposed_master_is_no_witness_of_confirmed_writes() {
     let mut scene = deposed();
-    scene.wanted.master.durability = Durability::Acked;
+    scene.desired.master.durability = Durability::Acked;
     let said = outcome(&mut scene);
     assert!(said.starts_with("waits: too few data pods"), "{said}");
 }
@@ -93,7 +93,7 @@ fn a_master_that_nobody_has_replaced_waits_for_nobody() {
     // The one of record, and those of one or two failovers that the status has not heard of.
     for (ordinal, id, before) in [(0, "lineage", ""), (1, "b", "lineage"), (1, "c", "b")] {
         let mut scene = forgotten([blank(), blank(), blank()]);
-        scene.wanted.master.durability = Durability::Bounded;
+        scene.desired.master.durability = Durability::Bounded;
         for other in (0..3).filter(|other| *other != ordinal) {
             claim(&mut scene, other, "volume", true);
             scene.crash(other);
@@ -107,7 +107,7 @@ fn a_master_that_nobody_has_replaced_waits_for_nobody() {
 #[test]
 fn where_writes_are_confirmed_a_master_that_too_few_follow_waits_for_the_others() {
     let mut scene = forgotten([master(100), blank(), blank()]);
-    scene.wanted.master.durability = Durability::Acked;
+    scene.desired.master.durability = Durability::Acked;
     for other in [1, 2] {
         claim(&mut scene, other, "volume", true);
         scene.crash(other);
@@ -130,7 +130,7 @@ fn where_writes_are_confirmed_a_master_that_too_few_follow_waits_for_the_others(
 #[test]
 fn the_master_of_two_waits_for_nobody_since_nothing_is_confirmed_without_it() {
     let mut scene = Scene::settled(2, 3);
-    scene.wanted.master.durability = Durability::Acked;
+    scene.desired.master.durability = Durability::Acked;
     scene.dukes_forget();
     claim(&mut scene, 1, "volume", true);
     scene.crash(1);
@@ -145,7 +145,7 @@ fn a_master_that_nobody_follows_yet_stays_beside_logs_that_it_is_known_to_go_bef
         (1, "lineage", 0, "replica log new lineage"),
     ] {
         let mut scene = forgotten([blank(), blank(), blank()]);
-        scene.wanted.master.durability = Durability::AckedDurable;
+        scene.desired.master.durability = Durability::AckedDurable;
         scene.data(ordinal, of_stream(master(100), "new", before));
         scene.data(other, appended(other, 9));
         scene.pod(other).lineage = noted(note);
@@ -162,7 +162,7 @@ fn a_master_by_a_late_order_does_not_stay_beside_writes_that_may_have_been_confi
         let mut stray = of_stream(master(80), "stray", "lineage");
         stray.history.left = 80;
         let mut scene = forgotten([blank(), orphan(0, offset), stray]);
-        scene.wanted.master.durability = Durability::Acked;
+        scene.desired.master.durability = Durability::Acked;
         let said = outcome(&mut scene);
         assert!(said.starts_with(expected), "{said}");
     }

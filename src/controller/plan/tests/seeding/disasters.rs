@@ -169,11 +169,11 @@ impl Disaster {
     /// What the operator sees of it.
     fn scene(&self) -> Scene {
         let mut scene = Scene::settled(self.pods.len().try_into().unwrap(), 3);
-        scene.wanted.master.durability = self.durability;
+        scene.desired.master.durability = self.durability;
         let log = self.log.map(|it| ("appendfsync".to_owned(), it.to_owned()));
-        scene.wanted.config.live.extend(log);
+        scene.desired.config.live.extend(log);
         if self.master == 1 && self.is_recorded {
-            let status = &mut scene.seen.status;
+            let status = &mut scene.observed.status;
             status.last_master = Some(last_master(1));
             status.histories.insert(0, STREAMS[1].to_owned());
             for (node, pod) in status.data_nodes.iter_mut().zip(&self.pods) {

@@ -58,7 +58,7 @@ pub(super) fn claim(scene: &mut Scene, ordinal: u16, uid: &str, inherited: bool)
         superseded: false,
         volume: crate::controller::observe::VolumeFacts::default(),
     };
-    scene.seen.claims.insert(ordinal, facts);
+    scene.observed.claims.insert(ordinal, facts);
 }
 
 /// A data pod is another one of the same name, started on the same node.
@@ -185,7 +185,7 @@ fn of_servers_that_answer_the_one_with_the_newest_data_is_chosen() {
         .chain(rows_of_restarted_servers())
     {
         let mut scene = forgotten(said);
-        scene.seen.status.histories = vec!["lineage".to_owned(), "older".to_owned()];
+        scene.observed.status.histories = vec!["lineage".to_owned(), "older".to_owned()];
         assert_eq!(outcome(&mut scene), chosen, "{row}");
     }
 }
@@ -229,7 +229,7 @@ fn what_cannot_be_compared_is_put_before_a_human() {
     ];
     for (row, said, words) in rows {
         let mut scene = forgotten(said);
-        scene.seen.status.histories = vec!["lineage".to_owned(), "older".to_owned()];
+        scene.observed.status.histories = vec!["lineage".to_owned(), "older".to_owned()];
         let said = outcome(&mut scene);
         assert!(said.starts_with("asks: "), "{row}: {said}");
         for word in words {
@@ -312,7 +312,7 @@ fn dukes_and_master_lost_together_heal_with_the_replicas_data() {
         // It is not there yet: nothing of the data that is left waits for it.
         scene.pod(0).facts.phase = Phase::Pending;
         scene.pod(0).answer = Answer::NotAsked;
-        scene.seen.ended = [recorded(0).uid].into();
+        scene.observed.ended = [recorded(0).uid].into();
         assert_eq!(
             outcome(&mut scene),
             "pipeline-tea-2",
@@ -345,8 +345,8 @@ fn another_replica_that_was_in_sync_is_given_time_and_then_left_behind() {
 fn a_replica_that_was_out_of_sync_does_not_win_before_the_masters_volume_is_back() {
     let mut scene = forgotten([blank(), orphan(0, 80), blank()]);
     claim(&mut scene, 0, "volume", false);
-    scene.seen.status.data_nodes[0].claim = Some("volume".to_owned());
-    scene.seen.status.data_nodes[1].in_sync = false;
+    scene.observed.status.data_nodes[0].claim = Some("volume".to_owned());
+    scene.observed.status.data_nodes[1].in_sync = false;
     replace(&mut scene, 0);
     scene.mute_data(0);
     let said = outcome(&mut scene);
@@ -376,7 +376,7 @@ fn a_node_that_loads_is_waited_for_however_long_it_takes() {
 #[test]
 fn a_pod_that_is_to_leave_is_chosen_if_it_has_the_data() {
     let mut scene = forgotten([blank(), orphan(0, 80), orphan(0, 95)]);
-    scene.wanted.data = 1;
+    scene.desired.data = 1;
     assert_eq!(outcome(&mut scene), "pipeline-tea-2");
     // Nor is it passed over while it has yet to come.
     scene.data(1, blank());
@@ -389,8 +389,8 @@ fn a_pod_that_is_to_leave_is_chosen_if_it_has_the_data() {
 fn a_replica_that_was_silent_under_a_living_master_had_not_everything() {
     let mut scene = Scene::settled(3, 3);
     let recorded = |scene: &mut Scene| {
-        scene.seen.status = scene.plan().status;
-        scene.seen.status.data_nodes[1].in_sync
+        scene.observed.status = scene.plan().status;
+        scene.observed.status.data_nodes[1].in_sync
     };
     assert!(recorded(&mut scene));
     scene.mute_data(1);

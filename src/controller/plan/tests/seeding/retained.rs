@@ -14,11 +14,11 @@ use crate::{
 
 /// Gives the first three pods PVCs, and servers that have loaded an AOF with these lineage files.
 fn load_aofs(scene: &mut Scene, is_inherited: bool, notes: [&str; 3]) {
-    scene.wanted.pods.lifecycle.volume_size = Some("1Gi".to_owned());
+    scene.desired.pods.lifecycle.volume_size = Some("1Gi".to_owned());
     for (ordinal, note) in (0..).zip(notes) {
         claim(scene, ordinal, &format!("volume-{ordinal}"), is_inherited);
         scene
-            .seen
+            .observed
             .claims
             .get_mut(&ordinal)
             .unwrap()
@@ -50,14 +50,14 @@ fn aofs_alone_bring_a_group_back_after_all_servers_were_killed() {
     for do_dukes_remember in [false, true] {
         for replica in ["replica log lineage:90", "replica snapshots older"] {
             let mut scene = Scene::settled(3, 3);
-            scene.wanted.master.durability = Durability::Bounded;
+            scene.desired.master.durability = Durability::Bounded;
             load_aofs(
                 &mut scene,
                 false,
                 ["master log lineage:80", replica, replica],
             );
             for ordinal in 0..3 {
-                let node = &mut scene.seen.status.data_nodes[usize::from(ordinal)];
+                let node = &mut scene.observed.status.data_nodes[usize::from(ordinal)];
                 node.claim = Some(format!("volume-{ordinal}"));
                 replace(&mut scene, ordinal);
             }
@@ -100,7 +100,7 @@ fn aofs_alone_bring_a_recreated_group_back_at_any_size() {
     ] {
         for size in 1..=3 {
             let mut scene = Scene::fresh(3, 3);
-            (scene.wanted.data, scene.wanted.master.durability) = (size, Durability::Bounded);
+            (scene.desired.data, scene.desired.master.durability) = (size, Durability::Bounded);
             load_aofs(&mut scene, true, notes);
             assert_starts_from(&mut scene, "pipeline-tea-2");
         }
@@ -113,7 +113,7 @@ fn a_superseded_pvc_neither_wins_nor_delays_the_bootstrap() {
         let mut scene = Scene::fresh(3, 3);
         let notes = ["master log z:80", "replica log z:80", "replica log a=50"];
         load_aofs(&mut scene, true, notes);
-        scene.seen.claims.get_mut(&2).unwrap().superseded = true;
+        scene.observed.claims.get_mut(&2).unwrap().superseded = true;
         scene
     };
     // The others no longer list its replication ID.

@@ -33,14 +33,14 @@ fn agent_reports(scene: &mut Scene, ordinal: u16, runs: &str) {
         _ => Answer::Given(Runs::read(runs)),
     };
     let uid = scene.pod(ordinal).facts.uid.clone();
-    scene.seen.runs.insert(uid, answer);
+    scene.observed.runs.insert(uid, answer);
 }
 
 /// The condition `DataLost` after one more reconcile.
 fn is_lost(scene: &mut Scene) -> Option<bool> {
     let plan = scene.plan();
-    scene.seen.status = recorded_seed(&plan).unwrap_or(&plan.status).clone();
-    condition::holds(&scene.seen.status.conditions, ConditionType::DataLost)
+    scene.observed.status = recorded_seed(&plan).unwrap_or(&plan.status).clone();
+    condition::holds(&scene.observed.status.conditions, ConditionType::DataLost)
 }
 
 /// A group whose master has restarted from a snapshot, and was promoted without the operator.
@@ -71,9 +71,9 @@ fn a_master_that_follows_an_unsaved_process_is_reported_once() {
         for pods in [1, 3] {
             let mut scene = promoted_again(pods, runs);
             assert_eq!(is_lost(&mut scene), expected, "{runs}, {pods} pods");
-            scene.seen.order = Some("pipeline-tea-0".to_owned());
+            scene.observed.order = Some("pipeline-tea-0".to_owned());
             is_lost(&mut scene);
-            scene.seen.order = None;
+            scene.observed.order = None;
             assert_ne!(is_lost(&mut scene), Some(true), "{runs}, {pods} pods");
         }
     }
@@ -136,7 +136,7 @@ fn a_bootstrap_from_snapshots_is_a_loss_only_after_a_crash() {
         ([OLD; 3], stopped, true, None),
     ] {
         let mut scene = restarted_together(runs, note);
-        scene.seen.status.data_nodes[1].in_sync = was_in_sync;
+        scene.observed.status.data_nodes[1].in_sync = was_in_sync;
         assert_eq!(outcome(&mut scene), "pipeline-tea-1");
         assert_eq!(is_lost(&mut scene), expected, "{runs:?} {note}");
     }
@@ -151,7 +151,7 @@ fn a_bootstrap_from_snapshots_is_a_loss_only_after_a_crash() {
 fn a_recreated_group_reports_only_its_predecessors_last_crash() {
     for (runs, expected) in [("a b!", Some(true)), ("a! b", None)] {
         let mut scene = restarted_together([runs; 3], "");
-        scene.seen.status = Scene::fresh(3, 3).seen.status;
+        scene.observed.status = Scene::fresh(3, 3).observed.status;
         (0..3).for_each(|ordinal| scene.pod(ordinal).lineage = noted("replica snapshots lineage"));
         assert_eq!(is_lost(&mut scene), expected, "{runs}");
     }
@@ -161,7 +161,7 @@ fn a_recreated_group_reports_only_its_predecessors_last_crash() {
 fn a_replica_that_stayed_up_makes_up_for_the_masters_crash() {
     let mut scene = restarted_together(["run!"; 3], "");
     scene.data(1, orphan(0, 100));
-    scene.seen.runs.remove("uid-of-pipeline-tea-1");
+    scene.observed.runs.remove("uid-of-pipeline-tea-1");
     assert_eq!(outcome(&mut scene), "pipeline-tea-1");
     assert_eq!(is_lost(&mut scene), None);
 }
@@ -185,12 +185,12 @@ fn one_pod_accepts_its_loss_only_with_an_explicit_empty_dir_or_as_a_cache() {
             let mut report = scene.pod(0).answer.given().unwrap().clone();
             (report.keys_loaded, report.history.before) = (keys_loaded, String::new());
             scene.data(0, report);
-            scene.seen.dukes.clear();
+            scene.observed.dukes.clear();
             scene.live(1, "r1", 0);
-            let wanted = &mut scene.wanted;
-            wanted.pods.one_pod = Some(OnePod::of(&Pipeline::decode_value(&pipeline).unwrap()));
-            wanted.pods.lifecycle.volume_size = storage["size"].as_str().map(str::to_owned);
-            wanted
+            let desired = &mut scene.desired;
+            desired.pods.one_pod = Some(OnePod::of(&Pipeline::decode_value(&pipeline).unwrap()));
+            desired.pods.lifecycle.volume_size = storage["size"].as_str().map(str::to_owned);
+            desired
                 .config
                 .live
                 .insert("maxmemory-policy".to_owned(), policy.to_owned());

@@ -21,7 +21,7 @@ fn every_volume_that_can_still_come_is_waited_for_and_then_a_human_is_asked() {
     for ordinal in 0..3 {
         claim(&mut scene, ordinal, &format!("volume-{ordinal}"), false);
         replace(&mut scene, ordinal);
-        let node = &mut scene.seen.status.data_nodes[usize::from(ordinal)];
+        let node = &mut scene.observed.status.data_nodes[usize::from(ordinal)];
         node.claim = Some(format!("volume-{ordinal}"));
     }
     // Its volume is attached late: it can be scheduled after twelve seconds and more.
@@ -29,7 +29,7 @@ fn every_volume_that_can_still_come_is_waited_for_and_then_a_human_is_asked() {
     late.phase = Phase::Pending;
     late.trouble = Some("unbound PersistentVolumeClaim".to_owned());
     scene.pod(0).answer = Answer::NotAsked;
-    scene.seen.ended = [recorded(0).uid].into();
+    scene.observed.ended = [recorded(0).uid].into();
     let why =
         "pipeline-tea-0 may hold data and does not respond yet: unbound PersistentVolumeClaim";
     assert_eq!(outcome(&mut scene), format!("waits: {why}"));
@@ -53,15 +53,15 @@ fn every_volume_that_can_still_come_is_waited_for_and_then_a_human_is_asked() {
 fn a_volume_that_was_there_before_the_stateful_set_may_hold_data() {
     let mut scene = Scene::fresh(3, 3);
     claim(&mut scene, 0, "restored", false);
-    let names = scene.wanted.names.clone();
+    let names = scene.desired.names.clone();
     let is_inherited = |scene: &mut Scene| {
-        scene.memory.mark_older_claims(&mut scene.seen, &names);
-        scene.seen.claims[&0].inherited
+        scene.state.mark_older_claims(&mut scene.observed, &names);
+        scene.observed.claims[&0].inherited
     };
     assert!(!is_inherited(&mut scene), "it is of the StatefulSet");
-    let live = std::mem::take(&mut scene.seen.live);
+    let live = std::mem::take(&mut scene.observed.live);
     assert!(is_inherited(&mut scene));
-    scene.seen.live = live;
+    scene.observed.live = live;
     claim(&mut scene, 0, "restored", false);
     assert!(is_inherited(&mut scene), "it is kept in mind");
 }
@@ -76,7 +76,7 @@ fn nobody_is_asked_while_pods_have_time_to_stop() {
     outcome(&mut scene);
     scene.wait(PATIENCE * 2);
     assert!(outcome(&mut scene).starts_with("asks: "));
-    let later = scene.seen.time + jiff::SignedDuration::from_secs(10);
+    let later = scene.observed.time + jiff::SignedDuration::from_secs(10);
     scene.pod(0).facts.gone_by = Some(later);
     assert!(outcome(&mut scene).starts_with("waits: "));
 }
@@ -86,12 +86,12 @@ fn the_volume_of_a_pod_that_is_being_deleted_comes_back_with_its_successor() {
     let newest = restarted("lineage", 95, 9);
     let mut scene = forgotten([newest, restarted("lineage", 50, 5), blank()]);
     claim(&mut scene, 0, "volume", false);
-    scene.seen.status.data_nodes[0].claim = Some("volume".to_owned());
+    scene.observed.status.data_nodes[0].claim = Some("volume".to_owned());
     scene.pod(0).facts.terminating = true;
     let waits = "waits: pipeline-tea-0 is being deleted, and its replacement will reuse its volume";
     assert_eq!(outcome(&mut scene), waits);
     // Its kubelet is dead: there will be no successor.
-    let long_ago = scene.seen.time - jiff::SignedDuration::from_secs(60);
+    let long_ago = scene.observed.time - jiff::SignedDuration::from_secs(60);
     scene.pod(0).facts.gone_by = Some(long_ago);
     assert_eq!(outcome(&mut scene), "pipeline-tea-0");
 }
@@ -102,10 +102,10 @@ fn the_volume_of_a_pod_that_has_ended_comes_back_with_its_successor() {
     let newest = restarted("lineage", 95, 9);
     let mut scene = forgotten([newest, restarted("lineage", 50, 5), blank()]);
     claim(&mut scene, 0, "volume", false);
-    scene.seen.status.data_nodes[0].claim = Some("volume".to_owned());
+    scene.observed.status.data_nodes[0].claim = Some("volume".to_owned());
     scene.pod(0).facts.phase = Phase::Over;
     scene.pod(0).answer = Answer::NotAsked;
-    scene.seen.ended = [recorded(0).uid].into();
+    scene.observed.ended = [recorded(0).uid].into();
     let waits = "waits: pipeline-tea-0 does not exist yet, and its volume may hold data";
     assert_eq!(outcome(&mut scene), waits);
 }
@@ -114,9 +114,9 @@ fn the_volume_of_a_pod_that_has_ended_comes_back_with_its_successor() {
 fn a_pod_that_is_not_made_yet_is_waited_for_if_its_volume_may_hold_data() {
     let mut scene = forgotten([blank(), restarted("lineage", 50, 5), blank()]);
     claim(&mut scene, 0, "volume", false);
-    scene.seen.status.data_nodes[0].claim = Some("volume".to_owned());
-    scene.seen.ended = [recorded(0).uid].into();
-    scene.seen.data.retain(|pod| pod.ordinal != 0);
+    scene.observed.status.data_nodes[0].claim = Some("volume".to_owned());
+    scene.observed.ended = [recorded(0).uid].into();
+    scene.observed.data.retain(|pod| pod.ordinal != 0);
     let said = outcome(&mut scene);
     assert!(
         said.starts_with("waits: pipeline-tea-0 does not exist yet"),
@@ -128,7 +128,7 @@ fn a_pod_that_is_not_made_yet_is_waited_for_if_its_volume_may_hold_data() {
 }
 
 fn claim_of_missing(scene: &mut Scene, uid: &str) {
-    if let Some(claim) = scene.seen.claims.get_mut(&0) {
+    if let Some(claim) = scene.observed.claims.get_mut(&0) {
         uid.clone_into(&mut claim.uid);
     }
 }
@@ -168,12 +168,12 @@ fn of_two_restored_volumes_with_unrelated_histories_none_is_chosen() {
 fn a_last_master_of_another_volume_is_not_the_last_master() {
     let mut scene = forgotten([appended(0, 50), appended(1, 60), blank()]);
     claim(&mut scene, 0, "another", false);
-    scene.seen.status.data_nodes[0].claim = Some("volume".to_owned());
+    scene.observed.status.data_nodes[0].claim = Some("volume".to_owned());
     replace(&mut scene, 0);
     assert!(outcome(&mut scene).starts_with("asks: "));
     claim(&mut scene, 0, "volume", false);
     assert_eq!(outcome(&mut scene), "pipeline-tea-0");
-    scene.seen.status.last_master = Some(last_master(1));
+    scene.observed.status.last_master = Some(last_master(1));
     assert_eq!(outcome(&mut scene), "pipeline-tea-1");
 }
 

@@ -24,14 +24,14 @@ fn labels(scene: &mut Scene) -> Vec<String> {
 }
 
 fn starts(scene: &Scene) -> bool {
-    is_starting(&Situation::of(&scene.wanted, &scene.seen))
+    is_starting(&GroupView::of(&scene.desired, &scene.observed))
 }
 
 /// New pods with a master that has met no other shard.
 fn alone() -> Scene {
     let mut scene = settled();
     serve_all(&mut scene, &CLUSTER[..3]);
-    for pod in &mut scene.seen.data {
+    for pod in &mut scene.observed.data {
         pod.facts.role = None;
     }
     scene
@@ -59,13 +59,13 @@ fn pods_are_labelled_once_every_server_announces_every_hostname() {
     ] {
         let mut scene = alone();
         serve_all(&mut scene, &CLUSTER);
-        scene.wanted.discovery.hostnames = Some(Request {
+        scene.desired.discovery.hostnames = Some(Request {
             domain: "n.svc".to_owned(),
             has_own_certificate: false,
             has_pod_services: true,
         });
-        scene.seen.status.discovery = Some(DiscoveryStatus::default());
-        for pod in &mut scene.seen.data {
+        scene.observed.status.discovery = Some(DiscoveryStatus::default());
+        for pod in &mut scene.observed.data {
             if let Answer::Given(report) = &mut pod.answer {
                 report
                     .config
@@ -114,7 +114,7 @@ fn a_missed_reply_does_not_restart_the_minute_but_a_restarted_master_does() {
 fn the_minute_begins_when_the_other_shards_have_loaded_their_data() {
     let mut scene = alone();
     for (is_loading, seconds) in [(true, 600), (true, 59), (false, 1)] {
-        scene.seen.peers.shards[0].is_loading = is_loading;
+        scene.observed.peers.shards[0].is_loading = is_loading;
         assert_eq!(labels(&mut scene), [""; 0]);
         scene.wait(Duration::from_secs(seconds));
     }
@@ -125,9 +125,9 @@ fn the_minute_begins_when_the_other_shards_have_loaded_their_data() {
 fn the_master_is_bridged_into_its_service_only_once_it_is_labelled() {
     for role in [None, Some("master".to_owned())] {
         let mut scene = alone();
-        scene.seen.selected.clear();
+        scene.observed.selected.clear();
         scene.pod(0).facts.role.clone_from(&role);
-        let endpoints = roles::endpoints(&Situation::of(&scene.wanted, &scene.seen));
+        let endpoints = roles::endpoints(&GroupView::of(&scene.desired, &scene.observed));
         assert_eq!(endpoints.master.is_some(), role.is_some());
     }
 }
@@ -136,10 +136,10 @@ fn the_master_is_bridged_into_its_service_only_once_it_is_labelled() {
 fn hibernation_is_refused_while_an_unlabelled_master_cannot_save() {
     let mut scene = alone();
     (
-        scene.wanted.pods.lifecycle.hibernated,
-        scene.wanted.pods.persists,
+        scene.desired.pods.lifecycle.hibernated,
+        scene.desired.pods.persists,
     ) = (true, true);
-    for pod in &mut scene.seen.data {
+    for pod in &mut scene.observed.data {
         pod.facts.claim = Some(format!("data-{}", pod.facts.name));
     }
     let mut report = master(100);
@@ -147,7 +147,7 @@ fn hibernation_is_refused_while_an_unlabelled_master_cannot_save() {
     serve(&mut scene, 0, report, "own0", &CLUSTER[..3]);
     let why = "pipeline-tea-0 cannot save its data; expand its volume";
     assert_eq!(
-        Hibernation::of(&Situation::of(&scene.wanted, &scene.seen)),
+        Hibernation::of(&GroupView::of(&scene.desired, &scene.observed)),
         Hibernation::Refused(why.to_owned())
     );
 }
@@ -155,10 +155,10 @@ fn hibernation_is_refused_while_an_unlabelled_master_cannot_save() {
 #[test]
 fn a_promoted_standby_keeps_its_labels_and_its_master_gets_one_at_once() {
     let mut scene = as_shard(Scene::fresh(2, 3));
-    scene.seen.peers.shards.clear();
+    scene.observed.peers.shards.clear();
     let mut report = restarted("lineage", 100, 5);
     report.history.id = "a".repeat(40);
-    scene.seen.status.standby = Some(FollowStatus {
+    scene.observed.status.standby = Some(FollowStatus {
         stage: FollowStage::Promoting,
         position: Some(format!("{}:100", report.history.id)),
         ..FollowStatus::default()
@@ -170,7 +170,7 @@ fn a_promoted_standby_keeps_its_labels_and_its_master_gets_one_at_once() {
     assert!(!starts(&scene));
     assert_eq!(labels(&mut scene), ["0 master"]);
 
-    scene.seen.status.restore = scene.seen.status.standby.take();
+    scene.observed.status.restore = scene.observed.status.standby.take();
     assert!(starts(&scene), "a restored cluster has no clients yet");
     assert_eq!(labels(&mut scene), ["0 nothing", "1 nothing"]);
 }
@@ -205,7 +205,7 @@ fn servers_that_restart_in_their_pods_lose_their_labels() {
 #[test]
 fn the_master_label_stays_while_it_is_the_only_record_of_a_master() {
     let mut scene = restarted_with(&restarted("lineage", 100, 5));
-    scene.seen.status = crate::api::PipelineStatus::default();
+    scene.observed.status = crate::api::PipelineStatus::default();
     scene.dukes_forget();
     assert_eq!(labels(&mut scene), ["1 nothing", "2 nothing"]);
 }

@@ -13,7 +13,7 @@ use crate::{
     },
     controller::{
         observe::peer::Peer,
-        plan::{config::credentials::binding, input::view::Situation, tests::scene::Scene},
+        plan::{config::credentials::binding, input::view::GroupView, tests::scene::Scene},
         resolve::{Defaults, resolve},
     },
     kubernetes::{decode::Decode as _, kind::Object},
@@ -39,9 +39,9 @@ fn rotating(updated: u16) -> Scene {
     let pipeline = Pipeline::decode_value(&json!({ "metadata": { "name": "tea" }, "spec": {} }));
     let resolved = resolve(&pipeline.unwrap(), &Defaults::default()).unwrap();
     let live = Object::from(login("old").secret(&resolved, "app", None, &Published::default()));
-    scene.seen.live.insert(live.id(), live);
+    scene.observed.live.insert(live.id(), live);
     want(&mut scene, "reader", Some(&new), Some(&new));
-    scene.wanted.credentials.bindings.logins = [("app".to_owned(), Some(login("new")))].into();
+    scene.desired.credentials.bindings.logins = [("app".to_owned(), Some(login("new")))].into();
     for ordinal in 0..updated {
         knows(&mut scene, ordinal, &[("reader", &new)]);
     }
@@ -49,7 +49,7 @@ fn rotating(updated: u16) -> Scene {
 }
 
 fn published(scene: &Scene) -> String {
-    let mut logins = binding::logins(&Situation::of(&scene.wanted, &scene.seen));
+    let mut logins = binding::logins(&GroupView::of(&scene.desired, &scene.observed));
     String::from_utf8(logins.remove("app").unwrap().password).unwrap()
 }
 
@@ -57,11 +57,11 @@ fn published(scene: &Scene) -> String {
 fn a_users_secret_keeps_its_plaintext_port_also_without_an_owner() {
     let mut scene = rotating(3);
     let is_plaintext =
-        |it: &Scene| binding::kept(&Situation::of(&it.wanted, &it.seen)).is_plaintext;
+        |it: &Scene| binding::kept(&GroupView::of(&it.desired, &it.observed)).is_plaintext;
     assert!(is_plaintext(&scene));
-    scene.seen.lost = std::mem::take(&mut scene.seen.live);
+    scene.observed.lost = std::mem::take(&mut scene.observed.live);
     assert!(is_plaintext(&scene));
-    scene.seen.lost.clear();
+    scene.observed.lost.clear();
     assert!(!is_plaintext(&scene));
 }
 
@@ -102,7 +102,7 @@ fn a_password_waits_for_every_shard() {
         ("", vec![], "new"),
     ] {
         let mut scene = rotating(3);
-        scene.seen.peers.shards = vec![Peer {
+        scene.observed.peers.shards = vec![Peer {
             slots: slots.parse().unwrap(),
             logins: servers
                 .into_iter()
@@ -110,7 +110,7 @@ fn a_password_waits_for_every_shard() {
                 .collect(),
             ..Peer::default()
         }];
-        assert!(binding::is_pending(&scene.wanted, &scene.seen));
+        assert!(binding::is_pending(&scene.desired, &scene.observed));
         assert_eq!(published(&scene), expected);
     }
 }
@@ -120,19 +120,19 @@ fn a_published_password_needs_no_further_evidence() {
     let mut scene = rotating(0);
     let old = user("old", RIGHTS);
     want(&mut scene, "reader", Some(&old), Some(&old));
-    scene.seen.peers.shards = vec![Peer {
+    scene.observed.peers.shards = vec![Peer {
         slots: "1-9".parse().unwrap(),
         ..Peer::default()
     }];
     // Also while the user's `passwordSecret` is unusable.
     for desired in [Some(login("old")), None] {
         scene
-            .wanted
+            .desired
             .credentials
             .bindings
             .logins
             .insert("app".to_owned(), desired);
-        assert!(!binding::is_pending(&scene.wanted, &scene.seen));
+        assert!(!binding::is_pending(&scene.desired, &scene.observed));
         assert_eq!(published(&scene), "old");
         assert_eq!(
             scene.said(ConditionType::CredentialsApplied).2,

@@ -14,7 +14,7 @@ use crate::{
         observe::{Answer, Phase, PodPasswords},
         plan::{
             config::rotation::{self, Rotation},
-            input::view::Situation,
+            input::view::GroupView,
             tests::scene::{Scene, follower, master, node},
         },
     },
@@ -71,29 +71,27 @@ fn settled() -> Scene {
     let mut scene = Scene::settled(3, 3);
     let passwords = Passwords::complete(Known::default(), &[1; RANDOM_BYTES]);
     all_know(&mut scene, &passwords);
-    scene.wanted.credentials.passwords.in_force = passwords;
+    scene.desired.credentials.passwords.in_force = passwords;
     scene
 }
 
 fn read(scene: &Scene) -> Rotation {
-    rotation::read(&Situation::of(&scene.wanted, &scene.seen))
+    rotation::read(&GroupView::of(&scene.desired, &scene.observed))
 }
 
 /// Writes the Secret as it is to be next; nobody has read it yet. Returns what was in force before.
 fn go_on(scene: &mut Scene) -> Passwords {
     let next = read(scene).next().unwrap();
-    let next =
-        scene
-            .wanted
-            .credentials
-            .passwords
-            .in_force
-            .at(&next, &[2; RANDOM_BYTES], scene.seen.time);
-    std::mem::replace(&mut scene.wanted.credentials.passwords.in_force, next)
+    let next = scene.desired.credentials.passwords.in_force.at(
+        &next,
+        &[2; RANDOM_BYTES],
+        scene.observed.time,
+    );
+    std::mem::replace(&mut scene.desired.credentials.passwords.in_force, next)
 }
 
 fn order(scene: &mut Scene, value: &str) {
-    scene.seen.rotation = Some(value.to_owned());
+    scene.observed.rotation = Some(value.to_owned());
 }
 
 /// The group in the middle of a change: everybody knows the new passwords, and nobody has changed over to them yet.
@@ -101,11 +99,17 @@ fn switched() -> (Scene, Passwords) {
     let mut scene = settled();
     order(&mut scene, "today");
     go_on(&mut scene);
-    let both = scene.wanted.credentials.passwords.in_force.clone();
+    let both = scene.desired.credentials.passwords.in_force.clone();
     all_know(&mut scene, &both);
     let before = go_on(&mut scene);
     assert_eq!(
-        scene.wanted.credentials.passwords.in_force.rotation().stage,
+        scene
+            .desired
+            .credentials
+            .passwords
+            .in_force
+            .rotation()
+            .stage,
         Stage::Switched
     );
     (scene, before)
@@ -126,7 +130,7 @@ fn a_change_goes_on_when_everybody_goes_by_the_secret_and_ends_with_an_answer() 
         (Stage::Spreading, Rotation::Next(NextStage::Switched)),
         (Stage::Switched, Rotation::Next(NextStage::Dropping)),
     ] {
-        let change = scene.wanted.credentials.passwords.in_force.rotation();
+        let change = scene.desired.credentials.passwords.in_force.rotation();
         assert_eq!((change.stage, read(&scene)), (stage, next));
         go_on(&mut scene);
         let Rotation::Waiting(Reason::NotYet, why) = read(&scene) else {
@@ -137,7 +141,7 @@ fn a_change_goes_on_when_everybody_goes_by_the_secret_and_ends_with_an_answer() 
             "{why}"
         );
         scene.steps();
-        scene.seen.time += SignedDuration::from_secs(1);
+        scene.observed.time += SignedDuration::from_secs(1);
         let steps = scene.steps();
         let told = |name: &str| steps.iter().filter(|step| step.starts_with(name)).count();
         assert_eq!(
@@ -145,9 +149,9 @@ fn a_change_goes_on_when_everybody_goes_by_the_secret_and_ends_with_an_answer() 
             (3, 6),
             "{steps:?}"
         );
-        let passwords = scene.wanted.credentials.passwords.in_force.clone();
+        let passwords = scene.desired.credentials.passwords.in_force.clone();
         all_know(&mut scene, &passwords);
-        scene.seen.time += SignedDuration::from_mins(2);
+        scene.observed.time += SignedDuration::from_mins(2);
         assert_eq!(scene.steps(), [""; 0]);
     }
     let answers = scene.plan().answers;
@@ -159,7 +163,7 @@ fn a_change_goes_on_when_everybody_goes_by_the_secret_and_ends_with_an_answer() 
     // Another order came meanwhile, or none.
     order(&mut scene, "tomorrow");
     assert_eq!(read(&scene), begins("tomorrow"));
-    scene.seen.rotation = None;
+    scene.observed.rotation = None;
     assert_eq!(read(&scene), Rotation::Next(NextStage::Resting));
     go_on(&mut scene);
     assert_eq!(read(&scene), Rotation::None);
@@ -249,7 +253,7 @@ fn whoever_has_not_changed_over_keeps_the_old_passwords_in_force() {
         ("Duke old", restart, "the Duke duke-tea-2"),
     ] {
         let (mut scene, before) = switched();
-        let passwords = scene.wanted.credentials.passwords.in_force.clone();
+        let passwords = scene.desired.credentials.passwords.in_force.clone();
         all_know(&mut scene, &passwords);
         assert_eq!(read(&scene), Rotation::Next(NextStage::Dropping));
         hold_up(&mut scene, way, &before);
@@ -266,7 +270,7 @@ fn whoever_has_not_changed_over_keeps_the_old_passwords_in_force() {
 #[test]
 fn pods_that_are_gone_or_have_not_come_yet_hold_nothing_up() {
     let (mut scene, before) = switched();
-    let passwords = scene.wanted.credentials.passwords.in_force.clone();
+    let passwords = scene.desired.credentials.passwords.in_force.clone();
     all_know(&mut scene, &passwords);
     scene.mute_data(2);
     scene.pod(2).facts.phase = Phase::Over;
@@ -296,11 +300,11 @@ fn an_order_is_refused_with_the_spec_and_a_change_that_has_begun_rests() {
 #[test]
 fn an_edited_secret_is_put_back_before_a_change_goes_on() {
     let (mut scene, _) = switched();
-    let passwords = scene.wanted.credentials.passwords.in_force.clone();
+    let passwords = scene.desired.credentials.passwords.in_force.clone();
     all_know(&mut scene, &passwords);
-    scene.wanted.credentials.passwords.changed = vec!["duke"];
+    scene.desired.credentials.passwords.changed = vec!["duke"];
     assert!(matches!(read(&scene), Rotation::Waiting(Reason::NotYet, _)));
-    scene.wanted.credentials.passwords.is_known = false;
+    scene.desired.credentials.passwords.is_known = false;
     assert_eq!(
         read(&scene),
         Rotation::None,

@@ -28,7 +28,7 @@ fn corrected_rules_reach_the_servers_and_the_file() {
 #[test]
 fn restarted_servers_take_the_passwords() {
     let (mut scene, access) = (Scene::settled(3, 3), client::access(["one"]));
-    scene.wanted.credentials.clients = Some(Decision::from(access.clone()));
+    scene.desired.credentials.clients = Some(Decision::from(access.clone()));
     let (reason, message, _) = scene.said(ConditionType::CredentialsApplied);
     assert!(reason == "RestartNeeded" && message.contains(label::RESTARTED_AT));
 

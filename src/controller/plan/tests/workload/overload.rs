@@ -15,9 +15,13 @@ fn limited() -> Scene {
 #[test]
 fn a_new_group_starts_with_limits_on_clients() {
     let mut scene = Scene::fresh(3, 3);
-    scene.seen.data.clear();
+    scene.observed.data.clear();
     request(&mut scene).limit = Some(128 * MIB);
-    let text = sizing(&mut scene).applied_to(scene.wanted).config.file.text;
+    let text = sizing(&mut scene)
+        .applied_to(scene.desired)
+        .config
+        .file
+        .text;
     for line in [
         "maxmemory-clients 15728640",
         "client-output-buffer-limit normal 15728640 0 0",
@@ -42,7 +46,7 @@ fn an_upgrade_limits_no_client_until_the_spec_opts_in() {
     // The limits stay without the field, also after a restore of the objects without their status.
     (
         request(&mut scene).clients_percent,
-        scene.seen.status.memory,
+        scene.observed.status.memory,
     ) = (None, None);
     assert_eq!(setting(&mut scene, CLIENTS), (122 * MIB).to_string());
 }
@@ -50,7 +54,7 @@ fn an_upgrade_limits_no_client_until_the_spec_opts_in() {
 #[test]
 fn an_upgrade_limits_no_client_of_a_group_whose_pods_are_down() {
     let mut scene = managed();
-    scene.seen.data.clear();
+    scene.observed.data.clear();
     assert!(sizing(&mut scene).lacks_client_limits());
 }
 
@@ -77,13 +81,13 @@ fn the_spec_overrides_or_disables_the_limits_on_clients() {
         let mut scene = limited();
         change(request(&mut scene));
         assert_eq!(scene.said(ConditionType::MemorySafe).0, "AsWanted");
-        let live = sizing(&mut scene).applied_to(scene.wanted).config.live;
+        let live = sizing(&mut scene).applied_to(scene.desired).config.live;
         assert_eq!(live.into_keys().collect::<Vec<_>>(), ["maxmemory"]);
     }
     let mut scene = limited();
     let all = "normal 0 0 0 pubsub 1 1 1 replica 268435456 67108864 60";
-    scene.wanted.config.live.insert(BUFFERS.into(), all.into());
-    let live = sizing(&mut scene).applied_to(scene.wanted).config.live;
+    scene.desired.config.live.insert(BUFFERS.into(), all.into());
+    let live = sizing(&mut scene).applied_to(scene.desired).config.live;
     assert_eq!(live[BUFFERS], "normal 127926272 0 0 pubsub 1 1 1");
 }
 
@@ -152,9 +156,9 @@ fn a_disk_without_room_for_a_second_copy_raises_a_warning() {
         server(&mut scene, 1).usage.dataset = data * MIB;
         let disk = json!({ "availableBytes": available * MIB, "totalBytes": total * MIB });
         let page = serde_json::from_value(json!({ "incidents": [], "disk": disk })).unwrap();
-        let (pod, at) = (scene.pod(1).clone(), scene.seen.at);
+        let (pod, at) = (scene.pod(1).clone(), scene.observed.at);
         scene
-            .memory
+            .state
             .observations
             .incidents
             .record(&pod, Some(page), at);
@@ -170,7 +174,7 @@ fn a_disk_without_room_for_a_second_copy_raises_a_warning() {
 #[test]
 fn reads_go_to_the_master_only_while_no_replica_serves_them() {
     let falls_back =
-        |scene: &Scene| roles::reads_from_master(&Situation::of(&scene.wanted, &scene.seen));
+        |scene: &Scene| roles::reads_from_master(&GroupView::of(&scene.desired, &scene.observed));
     assert!(falls_back(&Scene::settled(1, 1)));
     let mut scene = Scene::settled(3, 3);
     scene.pod(1).facts.ready = false;

@@ -5,23 +5,23 @@ use std::cmp::Ordering;
 use super::{Choice, wait_for_more, with_choices};
 use crate::{
     controller::{
-        memory::MasterState,
         observe::DataPod,
         plan::{
-            input::view::Situation,
+            input::view::GroupView,
             master::seeding::{
                 confirmed,
                 evidence::{Candidate, is_last_master},
                 is_marked,
             },
         },
+        state::MasterState,
     },
     redis_client::node::{NodeReport, Role},
 };
 
 /// Of those that are master already the one that stays.
 pub(super) fn choose<'a>(
-    now: &Situation<'a>,
+    now: &GroupView<'a>,
     state: &MasterState,
     candidates: &[Candidate<'a>],
 ) -> Choice<'a> {
@@ -32,7 +32,11 @@ pub(super) fn choose<'a>(
     let followers = |pod: &DataPod| {
         let follows =
             |report: &NodeReport| pod.facts.ip.is_some_and(|ip| report.is_in_sync_with(ip));
-        let reports = now.seen.data.iter().filter_map(|pod| pod.answer.given());
+        let reports = now
+            .observed
+            .data
+            .iter()
+            .filter_map(|pod| pod.answer.given());
         reports.filter(|report| follows(report)).count()
     };
     let most = masters
@@ -86,13 +90,13 @@ pub(super) fn choose<'a>(
 
 /// What keeps a master from staying beside which a majority may have confirmed writes, in a reign that the status has not heard of.
 fn outnumbered<'a>(
-    now: &Situation<'a>,
+    now: &GroupView<'a>,
     state: &MasterState,
     candidates: &[Candidate<'a>],
     chosen: &Candidate<'a>,
 ) -> Option<Choice<'a>> {
     wait_for_more(now, state, candidates, None).or_else(|| {
-        let recorded = &now.seen.status.histories;
+        let recorded = &now.observed.status.histories;
         let is_recorded = recorded.contains(&chosen.report.history.id);
         // It may have got its role by an order that came late, while the group went on without it.
         let is_stray = |other| !is_recorded && chosen.has_left_behind(other);
@@ -119,7 +123,7 @@ fn other_streams<'c, 'a>(
 
 /// A master that was replaced and has not heard of it lacks what its successor took: it stays only if nothing of that is left.
 fn deposed<'a>(
-    now: &Situation<'a>,
+    now: &GroupView<'a>,
     state: &MasterState,
     candidates: &[Candidate<'a>],
     chosen: &Candidate<'a>,
@@ -135,7 +139,7 @@ fn deposed<'a>(
         let why = format!("{name} is master, but was replaced, and {other} may have newer data");
         return Choice::Undecided(with_choices(&why, candidates));
     }
-    let status = &now.seen.status;
+    let status = &now.observed.status;
     let last = status.last_master.as_ref();
     let last = last.filter(|_| status.had_data == Some(true));
     Choice::Take {
@@ -152,6 +156,6 @@ fn deposed<'a>(
 }
 
 /// A master that an interrupted seeding made was chosen by the evidence of then.
-fn is_being_seeded(now: &Situation<'_>, chosen: &Candidate<'_>) -> bool {
+fn is_being_seeded(now: &GroupView<'_>, chosen: &Candidate<'_>) -> bool {
     is_marked(now) && is_last_master(now, chosen.pod)
 }

@@ -33,11 +33,11 @@ fn a_rejected_template_is_not_written_and_reverting_it_restarts_nothing() {
     for section in ["pipeline", "duke"] {
         for verdict in [rejected(), over_quota(true)] {
             changing(&json!({}), &prioritised(section), |model| {
-                let before = model.scene.seen.live.clone();
+                let before = model.scene.observed.live.clone();
                 model.admission = verdict.clone();
                 assert_settles(model, "", BLOCKED);
-                assert_eq!(model.scene.seen.live, before);
-                let why = model.scene.seen.status.phase_reason.clone().unwrap();
+                assert_eq!(model.scene.observed.live, before);
+                let why = model.scene.observed.status.phase_reason.clone().unwrap();
                 assert!(
                     why.ends_with(&verdict.clone().unwrap_err().explain()),
                     "{why}"
@@ -120,7 +120,7 @@ fn dukes_delay_the_data_pods_unless_they_lack_quota() {
 #[test]
 fn a_volume_is_deleted_only_after_a_dry_run_of_its_successor() {
     let mut model = Model::running(&stored("1Gi", "fast"));
-    model.scene.seen.status.target_storage_class = Some("fast".to_owned());
+    model.scene.observed.status.target_storage_class = Some("fast".to_owned());
     model.volume(2).class = Some("standard".to_owned());
     let action = model.plan_once().steps.remove(0).action;
     let Action::Api(ApiRequest::DryRun(_, trial)) = action else {

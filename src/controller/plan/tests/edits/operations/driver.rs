@@ -16,7 +16,6 @@ use super::super::{
 use crate::{
     api::Pipeline,
     controller::{
-        memory::Memory,
         observe::VolumeFacts,
         plan::{
             Plan,
@@ -28,6 +27,7 @@ use crate::{
             },
         },
         resolve::{lifecycle::keep_pinned_template, resolve},
+        state::ReconcileState,
     },
     kubernetes::{admission::Verdict, decode::Decode},
 };
@@ -90,16 +90,16 @@ impl Model {
         let mut resolved = resolve(&pipeline, &self.defaults).unwrap();
         keep_pinned_template(&mut resolved, &pipeline.spec, self.set());
         let scene = &mut self.world.scene;
-        let wanted = &mut scene.wanted;
-        (wanted.data, wanted.dukes) = (resolved.data.replicas, resolved.duke.replicas.into());
-        wanted.pods.persists = resolved.data.persists();
-        wanted.pods.lifecycle = resolved.lifecycle.clone();
-        wanted.config.sizing = resolved.data.memory.map(|_| Request::of(&resolved.data));
+        let desired = &mut scene.desired;
+        (desired.data, desired.dukes) = (resolved.data.replicas, resolved.duke.replicas.into());
+        desired.pods.persists = resolved.data.persists();
+        desired.pods.lifecycle = resolved.lifecycle.clone();
+        desired.config.sizing = resolved.data.memory.map(|_| Request::of(&resolved.data));
         plan(
-            wanted,
-            &mut scene.seen,
+            desired,
+            &mut scene.observed,
             &Desired::of(pipeline, resolved),
-            &mut scene.memory,
+            &mut scene.state,
         )
     }
 
@@ -122,11 +122,11 @@ impl Model {
             }
             if self.crashes && !is_idle {
                 plan.steps.truncate(1);
-                self.scene.memory = Memory::default();
+                self.scene.state = ReconcileState::default();
             }
             log.extend(lines(&plan));
             if !plan.records_seed() && (!self.crashes || plan.steps.is_empty()) {
-                self.scene.seen.status = plan.status;
+                self.scene.observed.status = plan.status;
             }
             for step in plan.steps {
                 self.execute(step.action);
@@ -151,7 +151,7 @@ impl Model {
     }
 
     pub(super) fn volume(&mut self, ordinal: u16) -> &mut VolumeFacts {
-        &mut self.scene.seen.claims.get_mut(&ordinal).unwrap().volume
+        &mut self.scene.observed.claims.get_mut(&ordinal).unwrap().volume
     }
 
     /// Makes pod 1 the master.
@@ -166,7 +166,7 @@ impl Model {
     }
 
     pub(super) fn execute(&mut self, action: Action) {
-        let has_dukes = !self.scene.seen.dukes.is_empty();
+        let has_dukes = !self.scene.observed.dukes.is_empty();
         let mut masters = self
             .cluster
             .pods
@@ -180,10 +180,10 @@ impl Model {
                 let scene = &mut self.world.scene;
                 let verdict = self.admission.clone();
                 scene
-                    .memory
+                    .state
                     .pods
                     .admissions
-                    .record(&trial.key, verdict, scene.seen.at);
+                    .record(&trial.key, verdict, scene.observed.at);
                 return;
             } else if let ApiRequest::DeleteClaim(claim, _) = request {
                 let is_in_use = masters.any(|it| it.facts.claim.as_ref() == Some(&claim.name));
@@ -203,17 +203,17 @@ impl Model {
 
     fn change(&mut self, change: impl FnOnce(&mut World)) {
         let World { cluster, scene, .. } = &mut self.world;
-        for seen in &scene.seen.data {
-            cluster.pod(&seen.facts.name).unwrap().facts = seen.facts.clone();
+        for observed in &scene.observed.data {
+            cluster.pod(&observed.facts.name).unwrap().facts = observed.facts.clone();
         }
-        for (ordinal, seen) in &scene.seen.claims {
-            cluster.claims.get_mut(ordinal).unwrap().facts = seen.clone();
+        for (ordinal, observed) in &scene.observed.claims {
+            cluster.claims.get_mut(ordinal).unwrap().facts = observed.clone();
         }
         change(&mut self.world);
         self.observe();
     }
 
     fn observe(&mut self) {
-        self.world.cluster.observe(&mut self.world.scene.seen);
+        self.world.cluster.observe(&mut self.world.scene.observed);
     }
 }

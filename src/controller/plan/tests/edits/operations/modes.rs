@@ -26,11 +26,11 @@ enum Case {
 /// Each gives the operator something to do.
 const CHANGES: [fn(&mut Model); 9] = [
     |model| model.scene.pod(1).facts.role = Some("master".to_owned()),
-    |model| model.scene.wanted.config.live = [("hz".to_owned(), "20".to_owned())].into(),
+    |model| model.scene.desired.config.live = [("hz".to_owned(), "20".to_owned())].into(),
     |model| model.scene.pod(2).facts.revision = "old".to_owned(),
     |model| model.spec["pipeline"]["image"] = json!("redis:7.4"),
     |model| model.spec["pipeline"]["storage"]["size"] = json!("2Gi"),
-    |model| model.scene.seen.switchover = Some("pipeline-tea-1".to_owned()),
+    |model| model.scene.observed.switchover = Some("pipeline-tea-1".to_owned()),
     |model| model.scene.dukes_forget(),
     |model| model.scene.report(0).nodes.clear(),
     crowd_dukes,
@@ -49,8 +49,11 @@ pub(super) fn crowd_dukes(model: &mut Model) {
 fn group(case: Case, paused: bool) -> Model {
     let mut model = Model::running(&stored("1Gi", "standard"));
     model.spec["paused"] = json!(paused);
-    let (wanted, seen) = (&mut model.world.scene.wanted, &mut model.world.scene.seen);
-    wanted.backup = Some(backup::Request {
+    let (desired, observed) = (
+        &mut model.world.scene.desired,
+        &mut model.world.scene.observed,
+    );
+    desired.backup = Some(backup::Request {
         interval_seconds: Some(1),
         ..backup::Request::default()
     });
@@ -71,20 +74,20 @@ fn group(case: Case, paused: bool) -> Model {
             message: String::new(),
         });
     condition::merge(
-        &mut seen.status.conditions,
+        &mut observed.status.conditions,
         &all.collect::<Vec<_>>(),
         Some(1),
-        seen.time,
+        observed.time,
     );
-    seen.spec_generation = Some(2);
+    observed.spec_generation = Some(2);
     match case {
         Case::Serving | Case::Invalid => {}
         Case::Hibernating => model.spec["hibernated"] = json!(true),
         Case::Following | Case::InvalidStandby => {
             let origin = Origin::Standby(SourceSpec::default(), Promote::WhenFenced);
-            wanted.master.follow.origin = Some(Box::new(origin));
-            wanted.master.follow.has_standby = true;
-            seen.status.standby = Some(FollowStatus {
+            desired.master.follow.origin = Some(Box::new(origin));
+            desired.master.follow.has_standby = true;
+            observed.status.standby = Some(FollowStatus {
                 stage: FollowStage::Following,
                 ..FollowStatus::default()
             });
@@ -99,9 +102,9 @@ fn plan(case: Case, model: &mut Model) -> Plan {
     if !matches!(case, Case::Invalid | Case::InvalidStandby) {
         return model.plan();
     }
-    let wanted = &mut model.scene.wanted;
-    (wanted.backup, wanted.master.follow) = (None, Request::default());
-    (wanted.config.live, wanted.pods.lifecycle) = ([].into(), Lifecycle::default());
+    let desired = &mut model.scene.desired;
+    (desired.backup, desired.master.follow) = (None, Request::default());
+    (desired.config.live, desired.pods.lifecycle) = ([].into(), Lifecycle::default());
     model.scene.refuse()
 }
 
@@ -139,7 +142,7 @@ fn each_mode_has_its_actions_and_conditions() {
     model.plan();
     let attempts = model
         .scene
-        .memory
+        .state
         .master
         .crowding
         .map_or(0, |it| it.attempts);

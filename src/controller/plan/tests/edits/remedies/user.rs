@@ -278,24 +278,24 @@ impl<'a> User<'a> {
 
     fn message_of_shard(&self) -> Option<String> {
         let scene = &self.world.scene;
-        let (mut wanted, mut seen) = (scene.wanted.clone(), scene.seen.clone());
+        let (mut desired, mut observed) = (scene.desired.clone(), scene.observed.clone());
         let spec = ShardSpec {
             parent: PARENT.to_owned(),
             may_update: true,
             ..ShardSpec::default()
         };
-        wanted.shard = Some(Shard { spec });
-        for duke in &mut seen.dukes {
+        desired.shard = Some(Shard { spec });
+        for duke in &mut observed.dukes {
             if let Answer::Given(report) = &mut duke.answer {
                 let version = ("slots-version".to_owned(), "1".to_owned());
                 report.settings.extend([version]);
             }
         }
         let (plan, _) = plan(
-            &wanted,
-            &seen,
+            &desired,
+            &observed,
             self.world.desired()?,
-            &mut scene.memory.clone(),
+            &mut scene.state.clone(),
         );
         self.find(&plan.status.conditions)
     }
@@ -323,9 +323,9 @@ impl<'a> User<'a> {
                 self.switch_over()?;
             }
             Instruction::Annotate(key, pod) if key == label::ACCEPT_DATA_LOSS => {
-                self.world.scene.seen.order = Some(pod);
+                self.world.scene.observed.order = Some(pod);
                 self.tick()?;
-                self.world.scene.seen.order = None;
+                self.world.scene.observed.order = None;
             }
             other @ (Instruction::Run(..) | Instruction::Annotate(..)) => {
                 return Err(format!("{other:?} does not work for a {kind}"));
@@ -337,9 +337,9 @@ impl<'a> User<'a> {
     fn switch_over(&mut self) -> Result<(), String> {
         let master = self.world.cluster.master().ok_or("no master")?;
         let replica = format!("pipeline-tea-{}", u16::from(master.index == 0));
-        self.world.scene.seen.switchover = Some(replica.clone());
+        self.world.scene.observed.switchover = Some(replica.clone());
         self.take(&Step::Reconcile(3))?;
-        self.world.scene.seen.switchover = None;
+        self.world.scene.observed.switchover = None;
         let is_done = self
             .world
             .status()

@@ -3,27 +3,27 @@
 use super::*;
 
 fn set_bound(scene: &mut Scene, bound: &str) {
-    scene.wanted.maintenance.spec =
+    scene.desired.maintenance.spec =
         serde_json::from_value(json!({ "growTo": { "memory": bound } })).unwrap();
 }
 
 /// Writes the StatefulSet, and returns its memory limit in MiB.
 fn written_limit(scene: &mut Scene) -> u64 {
-    let state = &mut scene.memory;
+    let state = &mut scene.state;
     let size = Selection::of(
-        &scene.wanted,
-        &scene.seen,
+        &scene.desired,
+        &scene.observed,
         &mut state.config,
         &mut state.pods,
         &state.observations,
     )
     .size;
     let mut set = StatefulSet::default();
-    set.metadata.name = Some(scene.wanted.names.data());
+    set.metadata.name = Some(scene.desired.names.data());
     let server = json!({ "name": "pipeline", "resources": { "limits": { "memory": "1Gi" } } });
     set.spec.template.spec = serde_json::from_value(json!({ "containers": [server] })).unwrap();
     for object in size::apply(size, vec![set.into()]) {
-        scene.seen.live.insert(object.id(), object);
+        scene.observed.live.insert(object.id(), object);
     }
     size.unwrap().limit >> 20
 }
@@ -31,16 +31,16 @@ fn written_limit(scene: &mut Scene) -> u64 {
 /// A new group whose restore pod has not answered yet.
 fn restoring(purpose: Option<OwnStore>) -> Scene {
     let mut scene = new_group(OwnStore::Restore, &json!({}));
-    scene.seen.live.clear();
-    let pods = std::mem::take(&mut scene.seen.data);
+    scene.observed.live.clear();
+    let pods = std::mem::take(&mut scene.observed.data);
     read_from(&mut scene, "own", purpose, &json!({}));
     set_bound(&mut scene, "8Gi");
-    scene.wanted.config.sizing = Some(Request {
+    scene.desired.config.sizing = Some(Request {
         limit: Some(1 << 30),
         ..Request::default()
     });
     assert_eq!(written_limit(&mut scene), 8192);
-    scene.seen.data = pods;
+    scene.observed.data = pods;
     scene
 }
 
@@ -72,12 +72,12 @@ fn a_restore_asks_for_the_memory_of_its_backup_and_else_for_the_bound() {
                 read_from(&mut scene, "own", purpose, status);
                 assert_eq!(written_limit(&mut scene), expected, "{status}");
             }
-            scene.seen.status.restore.get_or_insert_default().stage = Stage::Following;
+            scene.observed.status.restore.get_or_insert_default().stage = Stage::Following;
             assert_eq!(written_limit(&mut scene), expected, "{status}");
-            scene.seen.status.restore.get_or_insert_default().stage = Stage::Promoted;
+            scene.observed.status.restore.get_or_insert_default().stage = Stage::Promoted;
             (
-                scene.wanted.master.follow.origin,
-                scene.wanted.master.follow.own_store,
+                scene.desired.master.follow.origin,
+                scene.desired.master.follow.own_store,
             ) = (None, None);
             assert_eq!(written_limit(&mut scene), expected, "{status}");
         }
@@ -102,8 +102,9 @@ fn leave_pending(scene: &mut Scene) {
 #[test]
 fn pods_that_cannot_start_at_the_bound_are_explained_and_follow_a_lower_one() {
     let quota = |scene: &mut Scene| {
-        scene.seen.data.clear();
-        scene.seen.warnings = vec!["exceeded quota: a, requested: limits.memory=8Gi".to_owned()];
+        scene.observed.data.clear();
+        scene.observed.warnings =
+            vec!["exceeded quota: a, requested: limits.memory=8Gi".to_owned()];
     };
     let obstacles: [fn(&mut Scene); 2] = [leave_pending, quota];
     for obstacle in obstacles {
@@ -128,7 +129,7 @@ fn pods_that_cannot_start_at_the_bound_are_explained_and_follow_a_lower_one() {
 fn a_pending_pod_with_the_former_limit_is_replaced_before_the_restore_begins() {
     let mut scene = new_group(OwnStore::Restore, &found(100, 0));
     leave_pending(&mut scene);
-    for pod in &mut scene.seen.data {
+    for pod in &mut scene.observed.data {
         pod.facts.revision = "old".to_owned();
     }
     assert_eq!(scene.deleted(), ["pipeline-tea-2"]);

@@ -45,18 +45,18 @@ pub(crate) struct Exhaustion(BTreeMap<String, Server>);
 
 impl Exhaustion {
     /// Takes in the servers' reports.
-    pub(crate) fn update(&mut self, seen: &Observation) {
-        let updated = seen.data.iter().filter_map(|pod| {
+    pub(crate) fn update(&mut self, observed: &Observation) {
+        let updated = observed.data.iter().filter_map(|pod| {
             let usage = &pod.answer.given()?.usage;
             let mut server = self.0.get(&pod.facts.uid).copied().unwrap_or_default();
             let before = server.refused_writes.replace(usage.refused_writes);
             let has_refused = before.is_some_and(|it| it < usage.refused_writes);
             server
                 .memory
-                .update(usage.counted, usage.max_memory, has_refused, seen.at);
+                .update(usage.counted, usage.max_memory, has_refused, observed.at);
             server
                 .connections
-                .update(usage.connections, usage.max_connections, false, seen.at);
+                .update(usage.connections, usage.max_connections, false, observed.at);
             Some((pod.facts.uid.clone(), server))
         });
         self.0 = updated.collect();

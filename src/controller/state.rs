@@ -1,7 +1,7 @@
-//! What the operator remembers of one Pipeline between two passes.
+//! What the operator keeps of one Pipeline between two reconciles.
 //!
 //! Only what saves requests or measures how long something has lasted. All of it may be lost at
-//! any time, by a restart or a takeover, without a wrong decision: at worst a pass waits again.
+//! any time, by a restart or a takeover, without a wrong decision: at worst a reconcile waits again.
 
 use std::{
     collections::BTreeMap,
@@ -39,7 +39,7 @@ mod zones;
 
 /// The state of one Pipeline. A stage of the planner takes only the parts that it changes as `&mut`.
 #[derive(Clone, Debug, Default)]
-pub struct Memory {
+pub struct ReconcileState {
     pub(crate) config: ConfigState,
     pub(crate) pods: PodsState,
     pub(crate) master: MasterState,
@@ -50,21 +50,21 @@ pub struct Memory {
     pub(crate) outcomes: Outcomes,
 }
 
-impl Memory {
+impl ReconcileState {
     /// Marks claims that were there before the StatefulSet. One that was written from a copy has the labels of those that it
     /// makes, and may be of the same second as the Pipeline.
-    pub fn mark_older_claims(&mut self, seen: &mut Observation, names: &Names) {
+    pub fn mark_older_claims(&mut self, observed: &mut Observation, names: &Names) {
         let stateful_set = ObjectId {
             kind: Kind::StatefulSet,
             name: names.data(),
         };
-        let is_made = seen.live.contains_key(&stateful_set)
+        let is_made = observed.live.contains_key(&stateful_set)
             || self.objects.written.contains_key(&stateful_set);
         if !is_made {
-            let uids = seen.claims.values().map(|claim| claim.uid.clone());
+            let uids = observed.claims.values().map(|claim| claim.uid.clone());
             self.observations.older_claims = uids.collect();
         }
-        for claim in seen.claims.values_mut() {
+        for claim in observed.claims.values_mut() {
             claim.inherited |= self.observations.older_claims.contains(&claim.uid);
         }
     }

@@ -68,9 +68,9 @@ pub struct ObjectsState {
 
 impl ObjectsState {
     /// Notes since when the pods of a deleted StatefulSet have been seen.
-    pub(crate) fn note_old_pods(&mut self, seen: &Observation) {
-        let since = self.old_pods_since.unwrap_or(seen.at);
-        self.old_pods_since = (!seen.old_pods.is_empty()).then_some(since);
+    pub(crate) fn note_old_pods(&mut self, observed: &Observation) {
+        let since = self.old_pods_since.unwrap_or(observed.at);
+        self.old_pods_since = (!observed.old_pods.is_empty()).then_some(since);
     }
 
     /// Notes that a field of an object is not as it was written; says whether to write it again.

@@ -86,16 +86,16 @@ pub struct Outcomes {
 
 impl Outcomes {
     /// Notes that a data node was told something about TLS, and forgets those that may be told again.
-    pub fn note_told_of_tls(&mut self, node: SocketAddr, now: Instant) {
+    pub fn note_told_of_tls(&mut self, server: SocketAddr, now: Instant) {
         self.told_of_tls
             .retain(|_, sent| now.saturating_duration_since(*sent) < TLS_PAUSE);
-        self.told_of_tls.insert(node, now);
+        self.told_of_tls.insert(server, now);
     }
 
     /// Whether a data node may be told something about TLS again.
     #[must_use]
-    pub fn may_tell_of_tls(&self, node: SocketAddr, now: Instant) -> bool {
-        let sent = self.told_of_tls.get(&node);
+    pub fn may_tell_of_tls(&self, server: SocketAddr, now: Instant) -> bool {
+        let sent = self.told_of_tls.get(&server);
         sent.is_none_or(|sent| now.saturating_duration_since(*sent) >= TLS_PAUSE)
     }
 
