@@ -8,7 +8,7 @@ use std::{collections::BTreeMap, convert::Infallible, time::Duration};
 
 pub(crate) use self::settled::Settled;
 use self::{
-    config::{Config, config_file, credentials, settings},
+    config::{Config, config_file, credentials, settings, sizing::Sizing},
     input::{
         Requirements,
         mode::Change,
@@ -260,13 +260,9 @@ fn stages<E>(
         &mut state.pods,
         &state.observations,
     );
-    let (now, sizing) = (
-        &GroupView::of(&selection.desired, observed),
-        &selection.sizing,
-    );
+    let now = &GroupView::of(&selection.desired, observed);
     // Master
     let master = Master::plan(now, &mut state.master, &state.outcomes);
-    let (switchover, awaited_switchover, switched) = master.switchover.parts();
     // Configuration
     let config = Config::plan(now, &mut state.config, &state.outcomes);
     // Objects
@@ -283,7 +279,6 @@ fn stages<E>(
         &mut state.pods,
         &state.outcomes,
     );
-    let (replacement, awaited_pod) = update.roll.parts();
     let growth = plan_growth(now, &selection, &writes, state);
     // Backups
     let backup = backup::settle(
@@ -293,68 +288,20 @@ fn stages<E>(
         &mut state.objects,
         &state.outcomes,
     );
-    // Status
-    let mut waiting_for = master.waiting_for();
-    waiting_for.extend(awaited_pod.into_iter().chain(awaited_switchover));
-    let decisions = Decisions {
-        seeding: &master.seeding,
-        order: &master.order,
-        switchover: &master.switchover,
-        follow: &master.follow,
-        restarts: &config.restarts,
-        settings: &config.settings,
-        users: &config.users,
-        rotation: &config.rotation,
-        sizing,
-        synchronous: &config.synchronous,
-        hostnames: &config.hostnames,
-        troubles: &writes.troubles,
-        deployment: writes.unchanged_deployment(now),
-        behind: &writes.behind,
-        binding: writes.has_binding,
-        has_successor: writes.successor.is_some(),
-        roll: &update.roll,
-        operation: update.unfinished.as_ref(),
-        backup: &backup,
-        waiting_for,
+    let decided = Decided {
+        sizing: &selection.sizing,
+        master: &master,
+        config: &config,
+        writes,
+        update,
+        growth,
+        backup,
     };
-    state.status.exhaustion.update(now.observed);
-    let mut status = status::status(now, &decisions, state);
-    status.maintenance = maintenance::plan(now, !writes.behind.is_empty(), &growth, &mut status);
-    remedy::adapt(now.desired, &mut status);
-    status::failover::remember(now, &mut state.status);
-
-    // Steps: what routes clients comes first.
-    let renewals = renewal::steps(now, &writes.changes, &mut state.objects);
-    let mut steps = master::redirect::steps(now);
-    steps.extend(writes.changes.slices);
-    steps.extend(one_pod::delay_stop(now));
-    steps.extend(
-        shard::start::label(now, &mut state.master)
-            .into_iter()
-            .chain(update.marks),
-    );
-    steps.extend(writes.changes.others.into_iter().chain(writes.surplus));
-    steps.extend(external::steps(now));
-    steps.extend(config.hostnames.steps(now));
-    steps.extend(config.synchronous.steps(now));
-    steps.extend(timers::steps(now));
-    steps.extend(master.duke_steps(now));
-    steps.extend(config.steps(now, sizing, state));
-    steps.extend_from_slice(master.follow.steps(now));
-    steps.extend(replacement.into_iter().chain(switchover));
-    // Renewals change the resource versions of pods, on which deletions are conditional.
-    steps.extend(renewals.into_iter().chain(backup.steps).chain(update.steps));
-    steps.extend(claim_steps(now).into_iter().chain(writes.holds.dry_runs));
-    steps.extend(update::reschedule_duke(
-        now,
-        &mut state.pods,
-        &mut state.master,
-        steps.is_empty(),
-    ));
-    steps.extend(growth.steps);
+    let status = decided.status(now, state);
+    let steps = decided.steps(now, state);
     check(now, &steps);
     let pause = requeue(now, &steps, &status, state);
+    let (_, _, switched) = master.switchover.parts();
     let answers = [master.order.answer(), switched, config.rotation.answer()];
     Ok(Plan {
         steps,
@@ -363,6 +310,104 @@ fn stages<E>(
         requeue: master.follow.pause(now, pause),
         answers: answers.into_iter().flatten().collect(),
     })
+}
+
+/// The results of the stages, from which the status and the steps follow.
+struct Decided<'a> {
+    sizing: &'a Sizing,
+    master: &'a Master<'a>,
+    config: &'a Config,
+    writes: Writes,
+    update: Update,
+    growth: Growth,
+    backup: backup::Outcome,
+}
+
+impl Decided<'_> {
+    fn status(&self, now: &GroupView<'_>, state: &mut ReconcileState) -> PipelineStatus {
+        let Self {
+            sizing,
+            master,
+            config,
+            writes,
+            update,
+            growth,
+            backup,
+        } = self;
+        let (_, awaited_pod) = update.roll.parts();
+        let (_, awaited_switchover, _) = master.switchover.parts();
+        let mut waiting_for = master.waiting_for();
+        waiting_for.extend(awaited_pod.into_iter().chain(awaited_switchover));
+        let decisions = Decisions {
+            seeding: &master.seeding,
+            order: &master.order,
+            switchover: &master.switchover,
+            follow: &master.follow,
+            restarts: &config.restarts,
+            settings: &config.settings,
+            users: &config.users,
+            rotation: &config.rotation,
+            sizing,
+            synchronous: &config.synchronous,
+            hostnames: &config.hostnames,
+            troubles: &writes.troubles,
+            deployment: writes.unchanged_deployment(now),
+            behind: &writes.behind,
+            binding: writes.has_binding,
+            has_successor: writes.successor.is_some(),
+            roll: &update.roll,
+            operation: update.unfinished.as_ref(),
+            backup,
+            waiting_for,
+        };
+        state.status.exhaustion.update(now.observed);
+        let mut status = status::status(now, &decisions, state);
+        status.maintenance = maintenance::plan(now, !writes.behind.is_empty(), growth, &mut status);
+        remedy::adapt(now.desired, &mut status);
+        status::failover::remember(now, &mut state.status);
+        status
+    }
+
+    /// All steps in order. Those that route clients come first.
+    fn steps(self, now: &GroupView<'_>, state: &mut ReconcileState) -> Vec<Step> {
+        let Self {
+            sizing,
+            master,
+            config,
+            writes,
+            update,
+            growth,
+            backup,
+        } = self;
+        let (replacement, _) = update.roll.parts();
+        let (switchover, _, _) = master.switchover.parts();
+        let renewals = renewal::steps(now, &writes.changes, &mut state.objects);
+        let mut steps = master::redirect::steps(now);
+        steps.extend(writes.changes.slices);
+        steps.extend(one_pod::delay_stop(now));
+        steps.extend(shard::start::label(now, &mut state.master));
+        steps.extend(update.marks);
+        steps.extend(writes.changes.others.into_iter().chain(writes.surplus));
+        steps.extend(external::steps(now));
+        steps.extend(config.hostnames.steps(now));
+        steps.extend(config.synchronous.steps(now));
+        steps.extend(timers::steps(now));
+        steps.extend(master.duke_steps(now));
+        steps.extend(config.steps(now, sizing, state));
+        steps.extend_from_slice(master.follow.steps(now));
+        steps.extend(replacement.into_iter().chain(switchover));
+        // Renewals change the resource versions of pods, on which deletions are conditional.
+        steps.extend(renewals.into_iter().chain(backup.steps).chain(update.steps));
+        steps.extend(claim_steps(now).into_iter().chain(writes.holds.dry_runs));
+        steps.extend(update::reschedule_duke(
+            now,
+            &mut state.pods,
+            &mut state.master,
+            steps.is_empty(),
+        ));
+        steps.extend(growth.steps);
+        steps
+    }
 }
 
 /// Marks and deletes the PVCs that no pod uses any more.
