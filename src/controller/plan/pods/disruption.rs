@@ -9,6 +9,8 @@
 //! A pod whose server never ran has nothing to lose. A pod whose server ran once may hold data, in
 //! memory or in its directory, whatever has become of it since.
 
+use std::slice;
+
 use jiff::SignedDuration;
 use pipeline_model::controller::observe::Restart;
 use pipeline_mover_api::link::{Cause, Status};
@@ -226,7 +228,14 @@ pub fn may_be_evicted(now: &GroupView<'_>) -> Result<(), &'static str> {
     let has_replica = now.others().any(|pod| pod.facts.ready && now.keeps_up(pod));
     let one_pod = now.desired.pods.one_pod.as_ref();
     if one_pod.is_some_and(|it| it.is_evictable) {
-        return may_evict_one_pod(now);
+        // A group of one pod at rest closes its budget only while a restart would lose data that the volume should keep.
+        let pod = now
+            .observed
+            .first_pod()
+            .filter(|_| now.desired.pods.persists);
+        return survives_restart(pod.map(slice::from_ref).unwrap_or_default(), |pod| {
+            config_file::unfinished_log(now, pod).is_some() || is_volume_leaving(now, pod)
+        });
     }
     if waits_for_replica(now) && (is_only_one || !has_replica) && !(is_only_one && is_unseen) {
         return Err(AWAITS_REPLICA);
@@ -239,41 +248,36 @@ pub fn may_be_evicted(now: &GroupView<'_>) -> Result<(), &'static str> {
             Some(_) => AWAITS_REPLICA,
         });
     }
-    if is_only_one && now.observed.data.iter().any(is_killed_before_it_has_saved) {
-        return Err(SAVES_SLOWLY);
+    if is_only_one {
+        survives_restart(&now.observed.data, |pod| {
+            log_in_the_making(now, pod).is_some()
+        })?;
     }
     let is_unsynced = |pod: &DataPod| {
         let counts = pod.facts.ready && !pod.facts.terminating;
         counts && !is_master(now, pod) && !now.keeps_up(pod)
     };
-    let is_unprepared = |pod: &DataPod| !saves(pod) || log_in_the_making(now, pod).is_some();
     // The roll counts on its server while it takes other pods.
     let is_relied_on = |pod: &DataPod| waits_for_its_sidecar(now, pod);
     if the_dukes_hold(now).is_err()
         || shard::may_disrupt(now, None).is_err()
         || now.observed.data.iter().any(is_unsynced)
         || now.observed.data.iter().any(is_relied_on)
-        || (is_only_one && now.observed.data.iter().any(is_unprepared))
     {
         return Err(INCOMPLETE);
     }
     Ok(())
 }
 
-/// The budget of a group of one pod at rest. It closes only while a restart would lose data that the volume should keep.
-fn may_evict_one_pod(now: &GroupView<'_>) -> Result<(), &'static str> {
-    let Some(pod) = now
-        .observed
-        .first_pod()
-        .filter(|_| now.desired.pods.persists)
-    else {
-        return Ok(());
-    };
-    if is_killed_before_it_has_saved(pod) {
+/// Whether pods without a replica would save their data in time, and find it again after an eviction.
+fn survives_restart(
+    pods: &[DataPod],
+    is_unprepared: impl Fn(&DataPod) -> bool,
+) -> Result<(), &'static str> {
+    if pods.iter().any(is_killed_before_it_has_saved) {
         return Err(SAVES_SLOWLY);
     }
-    let is_unprepared = !saves(pod) || config_file::unfinished_log(now, pod).is_some();
-    if is_unprepared || is_volume_leaving(now, pod) {
+    if pods.iter().any(|pod| !saves(pod) || is_unprepared(pod)) {
         return Err(INCOMPLETE);
     }
     Ok(())
