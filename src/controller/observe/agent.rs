@@ -137,7 +137,7 @@ pub(super) async fn ask<T>(
 }
 
 /// Has the master's agent hold reconnecting clients during the switchover that follows, so that none of them gets `READONLY`.
-/// The switchover is safe without it, and agents of earlier releases do not know the request.
+/// The switchover is safe without it.
 pub(crate) async fn prepare_switchover(master: SocketAddr, credentials: &Credentials) {
     let agent = SocketAddr::new(master.ip(), AGENT_PORT);
     let answer = get(agent, "/prepare-switchover", credentials, true).await;

@@ -8,6 +8,10 @@
 //!  borrow:  a Duke ─▶ Withdrawn ─▶ the agent confirms ─▶ a second data pod
 //!  return:  scale down ─▶ Offered ─▶ the agent confirms ─▶ InUse ─▶ no Duke
 //! ```
+//!
+//! The key `one-pod` in the data pods' ConfigMap holds the stage, and no second data pod starts while it exists. In the stage
+//! `InUse`, Services select the pod by its name, so that a recreated pod needs no label. Without a Duke, the server's own role and
+//! the recorded epoch identify the master.
 
 use std::{collections::BTreeSet, time::Duration};
 
