@@ -12,7 +12,7 @@ use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Secret;
 use kube::ResourceExt as _;
 
-use self::{encryption::Wish, objects::Routing, passwords::KnownPasswords};
+use self::{encryption::DesiredTls, objects::Routing, passwords::KnownPasswords};
 use super::{
     client_access::Login,
     observe::{self, PodFacts, Questions},
@@ -151,7 +151,7 @@ impl DesiredState {
             Err(errors) => {
                 let plain = plain(pipeline, caches, defaults, &names);
                 let mut requirements = without_spec(pipeline, caches, names);
-                requirements.config.encryption = encryption.wish;
+                requirements.config.encryption = encryption.desired_tls;
                 requirements.credentials.passwords = status;
                 return Err(Box::new(InvalidSpec {
                     requirements,
@@ -171,7 +171,7 @@ impl DesiredState {
         };
         let logins = logins::of(caches, &resolved, &present, kept, now);
         let before = live_directives(caches, namespace, &names);
-        let mut requirements = requirements(pipeline, &resolved, &before, encryption.wish);
+        let mut requirements = requirements(pipeline, &resolved, &before, encryption.desired_tls);
         requirements.credentials = CredentialsRequirements {
             passwords: status,
             clients: Some(logins.clients.clone()),
@@ -275,7 +275,7 @@ impl DesiredState {
                         .config
                         .encryption
                         .iter()
-                        .flat_map(Wish::directives),
+                        .flat_map(DesiredTls::directives),
                 )
                 .chain(
                     self.is_being_changed
@@ -298,7 +298,7 @@ impl InvalidSpec {
                 .config
                 .encryption
                 .iter()
-                .flat_map(Wish::directives)
+                .flat_map(DesiredTls::directives)
                 .chain([node::HEARTBEAT_PERIOD.to_owned()])
                 .collect(),
             passwords: false,
@@ -345,7 +345,7 @@ pub(super) fn requirements(
     pipeline: &Pipeline,
     resolved: &Resolved,
     live_before: &str,
-    encryption: Option<Wish>,
+    encryption: Option<DesiredTls>,
 ) -> Requirements {
     let mut live = resolved.data.live();
     let own: BTreeSet<String> = live.keys().cloned().collect();
@@ -365,7 +365,7 @@ pub(super) fn requirements(
         log.or_insert_with(|| "no".to_owned());
     }
     let mut text = server_config::text_for(resolved);
-    let speaking = encryption.as_ref().map(|wish| &wish.speaking);
+    let speaking = encryption.as_ref().map(|desired_tls| &desired_tls.speaking);
     if speaking.is_some_and(|speaking| !speaking.is_empty()) {
         // A server may start again before its pod is replaced by one without a certificate.
         text = server_config::with_tls(&text);

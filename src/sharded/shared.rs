@@ -176,7 +176,10 @@ impl Renderer<'_> {
             now: self.observed.now,
         };
         let decision = encryption::decide(&facts, known);
-        let offer = decision.wish.map(|wish| wish.offer).transpose();
+        let offer = decision
+            .desired_tls
+            .map(|desired_tls| desired_tls.offer)
+            .transpose();
         let Some((offer, authority)) = offer.map_err(|(_, why)| why)?.zip(decision.authority)
         else {
             return Err("the operator failed to issue a certificate and will retry".to_owned());

@@ -25,7 +25,7 @@ use crate::{
 
 mod own;
 
-pub use crate::controller::plan::input::tls::{Offer, Wish};
+pub use crate::controller::plan::input::tls::{DesiredTls, Offer};
 
 /// Of a certificate that a user brings it is said so many hours before that it expires.
 const WARNING_HOURS: i64 = 7 * 24;
@@ -72,7 +72,7 @@ impl fmt::Debug for Facts<'_> {
 #[derive(Debug)]
 pub struct Decision {
     /// What plans look at; nothing for a group that has nothing to do with TLS.
-    pub wish: Option<Wish>,
+    pub desired_tls: Option<DesiredTls>,
     /// The authority to keep, if the operator issues the certificate.
     pub authority: Option<Authority>,
     /// Who issues it by cert-manager.
@@ -88,7 +88,7 @@ pub fn decide(facts: &Facts<'_>, known: &mut Known) -> Decision {
     if facts.spec.is_none() && speaking.is_empty() {
         *known = Known::default();
         return Decision {
-            wish: None,
+            desired_tls: None,
             authority: None,
             issuer: None,
             client: None,
@@ -129,7 +129,7 @@ pub fn decide(facts: &Facts<'_>, known: &mut Known) -> Decision {
         let in_force = in_force.as_ref();
         in_force.is_some_and(|it| try_out(facts, it, ClientAuth::None, at) == Err(Fault::Expired))
     };
-    let wish = Wish {
+    let desired_tls = DesiredTls {
         has_expired: is_over(facts.now),
         is_urgent: is_over(facts.now + WARNING_HOURS.hours()),
         warning,
@@ -141,7 +141,7 @@ pub fn decide(facts: &Facts<'_>, known: &mut Known) -> Decision {
         speaking,
     };
     Decision {
-        wish: Some(wish),
+        desired_tls: Some(desired_tls),
         authority,
         issuer: spec.issuer_ref,
         client,
@@ -191,8 +191,9 @@ impl Decision {
     /// The Pipeline with pods that have certificates, or have none, whatever its spec says of that.
     #[must_use]
     pub(super) fn in_pods(&self, pipeline: &Pipeline, has_served: bool) -> Pipeline {
-        let wish = self.wish.as_ref();
-        let in_pods = wish.is_some_and(|wish| wish.belongs_in_pods(has_served));
+        let desired_tls = self.desired_tls.as_ref();
+        let in_pods =
+            desired_tls.is_some_and(|desired_tls| desired_tls.belongs_in_pods(has_served));
         let mut pipeline = pipeline.clone();
         let asked = pipeline.spec.tls.take();
         pipeline.spec.tls = in_pods.then(|| asked.unwrap_or_default());

@@ -54,8 +54,8 @@ impl DesiredState {
     }
 
     fn awaits_certificate(&self, bundle: Option<&Bundle>) -> bool {
-        let wish = self.requirements.config.encryption.as_ref();
-        bundle.is_none() && wish.is_some_and(|wish| wish.is_asked_for)
+        let desired_tls = self.requirements.config.encryption.as_ref();
+        bundle.is_none() && desired_tls.is_some_and(|desired_tls| desired_tls.is_asked_for)
     }
 
     /// The Secrets of `spec.bindings`.
@@ -91,7 +91,7 @@ impl Render for DesiredState {
             .config
             .encryption
             .as_ref()
-            .map(|wish| wish.goal);
+            .map(|desired_tls| desired_tls.goal);
         let encryption = tls.map(|it| it.encryption).or(goal).unwrap_or_default();
         let state = State {
             passwords: next.as_ref().unwrap_or(present),

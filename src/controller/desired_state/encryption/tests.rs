@@ -32,7 +32,7 @@ fn found(data: &[(&'static str, String)]) -> Reading {
     }))
 }
 
-fn decided(spec: &TlsSpec, named: &Reading, known: &mut Known, now: Timestamp) -> Wish {
+fn decided(spec: &TlsSpec, named: &Reading, known: &mut Known, now: Timestamp) -> DesiredTls {
     let facts = Facts {
         names: &Names::new("oolong"),
         namespace: "tea",
@@ -43,7 +43,7 @@ fn decided(spec: &TlsSpec, named: &Reading, known: &mut Known, now: Timestamp) -
         pods: &[],
         now,
     };
-    decide(&facts, known).wish.unwrap()
+    decide(&facts, known).desired_tls.unwrap()
 }
 
 #[test]
@@ -81,8 +81,8 @@ fn having(offer: &Offer) -> Known {
 
 fn own(known: &mut Known, days: i64) -> Offer {
     let now = now() + (days * 24).hours();
-    let wish = decided(&TlsSpec::default(), &Reading::Unread, known, now);
-    wish.offer.unwrap()
+    let desired_tls = decided(&TlsSpec::default(), &Reading::Unread, known, now);
+    desired_tls.offer.unwrap()
 }
 
 #[test]
@@ -126,9 +126,9 @@ fn both_authorities_are_trusted_when_the_mounted_secret_is_lost_between_them() {
         pods: &[],
         now: now(),
     };
-    let wish = decide(&facts, &mut Known::default()).wish.unwrap();
+    let desired_tls = decide(&facts, &mut Known::default()).desired_tls.unwrap();
     let both = [next.certificate, former.certificate];
-    assert_eq!(wish.offer.unwrap().authorities, both);
+    assert_eq!(desired_tls.offer.unwrap().authorities, both);
 }
 
 #[test]
@@ -172,26 +172,26 @@ fn a_secret_of_the_users_is_tried_before_it_is_taken() {
             "reissue it with pipeline-oolong.tea.svc",
         ),
     ] {
-        let wish = decided(&spec, &named, &mut Known::default(), now());
-        let (reason, message) = wish.offer.clone().unwrap_err();
+        let desired_tls = decided(&spec, &named, &mut Known::default(), now());
+        let (reason, message) = desired_tls.offer.clone().unwrap_err();
         assert_eq!(reason, Reason::CertificateUnusable);
         assert!(
             message.starts_with("Secret/shop") && message.contains(words),
             "{message}"
         );
         assert!(
-            !wish.belongs_in_pods(true),
+            !desired_tls.belongs_in_pods(true),
             "a group that serves goes on as it is"
         );
         assert!(
-            wish.belongs_in_pods(false),
+            desired_tls.belongs_in_pods(false),
             "a new one never comes up in clear"
         );
     }
     let mut known = Known::default();
-    let wish = decided(&spec, &found(&good), &mut known, now());
-    assert_eq!(wish.offer.unwrap().authorities, split(&good[2].1));
-    assert_eq!(wish.warning, None);
+    let desired_tls = decided(&spec, &found(&good), &mut known, now());
+    assert_eq!(desired_tls.offer.unwrap().authorities, split(&good[2].1));
+    assert_eq!(desired_tls.warning, None);
     let late = decided(&spec, &found(&good), &mut known, now() + (85 * 24).hours());
     assert!(late.warning.unwrap().contains("within a week"));
     let later = decided(&spec, &found(&good), &mut known, now() + (91 * 24).hours());
@@ -252,8 +252,8 @@ fn it_is_seen_when_the_certificate_in_force_has_expired() {
     });
     for (days, has_expired) in [(0_i64, false), (89, false), (91, true)] {
         let now = now() + (days * 24).hours();
-        let wish = decided(&spec, &Reading::Unread, &mut known, now);
-        assert_eq!(wish.has_expired, has_expired, "after {days} days");
+        let desired_tls = decided(&spec, &Reading::Unread, &mut known, now);
+        assert_eq!(desired_tls.has_expired, has_expired, "after {days} days");
     }
 }
 
@@ -281,10 +281,10 @@ fn pods_that_speak_tls_keep_it_when_its_secret_is_lost() {
             now: now(),
         };
         let decision = decide(&facts, &mut Known::default());
-        let wish = decision.wish.unwrap();
-        assert!(wish.belongs_in_pods(true), "{spec:?}");
+        let desired_tls = decision.desired_tls.unwrap();
+        assert!(desired_tls.belongs_in_pods(true), "{spec:?}");
         // A group that has waited for it from its beginning can do without.
-        assert_eq!(wish.belongs_in_pods(false), spec.is_some());
+        assert_eq!(desired_tls.belongs_in_pods(false), spec.is_some());
         let nobody = Tls::without_certificate(BTreeSet::new());
         assert_eq!(decision.client, Some(nobody), "it is not asked in clear");
     }
@@ -305,7 +305,13 @@ fn a_generated_certificate_is_reissued_once_for_new_names() {
             pods: &[],
             now: now(),
         };
-        let mut offer = || decide(&facts, &mut known).wish.unwrap().offer.unwrap();
+        let mut offer = || {
+            decide(&facts, &mut known)
+                .desired_tls
+                .unwrap()
+                .offer
+                .unwrap()
+        };
         let after = offer();
         assert_ne!(after.certificate, before.certificate);
         assert_eq!(after.authorities, before.authorities);

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{sizing, tls::Wish};
+use super::{sizing, tls::DesiredTls};
 
 /// The configuration of servers and Dukes.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
@@ -17,7 +17,7 @@ pub(crate) struct ConfigRequirements {
     /// What the spec asks of the servers' memory; none if the spec cannot be followed.
     pub(crate) sizing: Option<sizing::Request>,
     /// How the group is to be encrypted; none for one that has nothing to do with TLS.
-    pub(crate) encryption: Option<Wish>,
+    pub(crate) encryption: Option<DesiredTls>,
 }
 
 /// The file as the spec wants it.

@@ -21,7 +21,7 @@ pub struct Offer {
 
 /// How a group is to be encrypted, and how it is.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Wish {
+pub struct DesiredTls {
     /// The certificate, or why there is none: for programs, and as a sentence with the remedy.
     pub offer: Result<Offer, (Reason, String)>,
     /// What is to be done soon so that the certificate does not run out.
@@ -42,7 +42,7 @@ pub struct Wish {
     pub speaking: BTreeSet<String>,
 }
 
-impl Wish {
+impl DesiredTls {
     /// Whether pods are to be made with the volume. Those of a group that serves clients only when there
     /// is something in it, and for as long as anybody relies on it; those of a new group wait for it.
     #[must_use]

@@ -161,7 +161,7 @@ fn of_shard(now: &GroupView<'_>, endpoints: &[ExternalEndpoint]) -> Option<Short
 }
 
 fn of_certificate(now: &GroupView<'_>, endpoints: &[ExternalEndpoint]) -> Option<Shortcoming> {
-    let wish = now
+    let desired_tls = now
         .desired
         .config
         .encryption
@@ -178,7 +178,7 @@ fn of_certificate(now: &GroupView<'_>, endpoints: &[ExternalEndpoint]) -> Option
         let checked = certificate::check(certificate, authorities, &purpose);
         matches!(checked, Err(Fault::OtherName(_)))
     };
-    if let Ok(offer) = &wish.offer {
+    if let Ok(offer) = &desired_tls.offer {
         hosts.retain(|host| lacks(&offer.certificate, &offer.authorities, host));
         if !hosts.is_empty() {
             let message = format!(

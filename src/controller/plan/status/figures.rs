@@ -40,7 +40,7 @@ impl Figures {
     #[must_use]
     pub fn of(now: &GroupView<'_>) -> Self {
         let encryption = now.desired.config.encryption.as_ref();
-        let present = encryption.and_then(|wish| wish.present.as_ref());
+        let present = encryption.and_then(|desired_tls| desired_tls.present.as_ref());
         let [archiver, link] = [Task::Archive, Task::Link].map(|task| now.observed.mover(task));
         Self {
             replicas_wanted: u32::from(now.replicas_wanted()),

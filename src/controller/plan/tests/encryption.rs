@@ -11,7 +11,7 @@ use crate::{
     controller::plan::{
         config::settings::encryption,
         input::{
-            tls::{Offer, Wish},
+            tls::{DesiredTls, Offer},
             view::GroupView,
         },
         step::{Action, DukeCommand, ServerCommand},
@@ -48,7 +48,7 @@ fn group(present: Option<Bundle>, offered: Offer, goal: Encryption) -> Scene {
     let data = scene.observed.data.iter().map(|pod| pod.facts.uid.clone());
     let dukes = scene.observed.dukes.iter().map(|pod| pod.facts.uid.clone());
     let speaking = data.chain(dukes).collect();
-    scene.desired.config.encryption = Some(Wish {
+    scene.desired.config.encryption = Some(DesiredTls {
         offer: Ok(offered),
         warning: None,
         client_auth: ClientAuth::None,
@@ -62,7 +62,7 @@ fn group(present: Option<Bundle>, offered: Offer, goal: Encryption) -> Scene {
     scene
 }
 
-fn wish(scene: &mut Scene) -> &mut Wish {
+fn desired_tls(scene: &mut Scene) -> &mut DesiredTls {
     scene.desired.config.encryption.as_mut().unwrap()
 }
 
@@ -149,7 +149,7 @@ fn a_new_group_is_encrypted_from_the_beginning_and_one_that_serves_is_not_at_onc
     scene.observed.dukes.clear();
     let mut serving = group(None, offered.clone(), Encryption::Required);
     scene.desired = serving.desired.clone();
-    wish(&mut serving).speaking.clear();
+    desired_tls(&mut serving).speaking.clear();
     let all = bundle(&offered, Encryption::Required);
     assert_eq!(desired(&scene), Some(all));
     let first = bundle(&offered, Encryption::Offered);
@@ -214,13 +214,13 @@ fn a_group_that_serves_is_encrypted_step_by_step() {
     // A pod without a certificate keeps all others back.
     obey(&mut scene, &at(Encryption::Offered));
     let without = scene.pod(1).facts.uid.clone();
-    wish(&mut scene).speaking.remove(&without);
+    desired_tls(&mut scene).speaking.remove(&without);
     assert_eq!(told(&mut scene), [""; 0]);
     assert_eq!(
         scene.said(ConditionType::TlsReady).0,
         Reason::NotYet.as_str()
     );
-    wish(&mut scene).speaking.insert(without);
+    desired_tls(&mut scene).speaking.insert(without);
 
     // Servers first, then the Dukes, and the Secret last.
     assert_eq!(told(&mut scene), each("tls-replication=yes"));
@@ -236,18 +236,18 @@ fn a_group_that_serves_is_encrypted_step_by_step() {
     obey(&mut scene, &at(Encryption::Links));
     assert_eq!(desired(&scene), Some(at(Encryption::Links)));
 
-    wish(&mut scene).present = Some(at(Encryption::Links));
+    desired_tls(&mut scene).present = Some(at(Encryption::Links));
     assert_eq!(told(&mut scene), each("port=0"));
     obey(&mut scene, &at(Encryption::Required));
     assert_eq!(desired(&scene), Some(at(Encryption::Required)));
-    wish(&mut scene).present = Some(at(Encryption::Required));
+    desired_tls(&mut scene).present = Some(at(Encryption::Required));
     assert_eq!(told(&mut scene), [""; 0]);
     let (reason, message, phase) = scene.said(ConditionType::TlsReady);
     assert_eq!((reason.as_str(), phase), ("AsWanted", Phase::Ready));
     assert_eq!(message, "all connections use TLS");
 
     // And back, as clients are moved back.
-    wish(&mut scene).goal = Encryption::Links;
+    desired_tls(&mut scene).goal = Encryption::Links;
     assert_eq!(told(&mut scene), each("port=6379"));
 }
 
@@ -258,7 +258,7 @@ fn dukes_admit_plaintext_as_soon_as_any_agent_may_return_to_it() {
     let mut scene = group(Some(required.clone()), offered, Encryption::Required);
     obey(&mut scene, &required);
     let without = scene.pod(1).facts.uid.clone();
-    wish(&mut scene).speaking.remove(&without);
+    desired_tls(&mut scene).speaking.remove(&without);
     scene.mute_data(2);
     let mut told = told(&mut scene);
     told.retain(|it| it.starts_with("duke"));
@@ -274,7 +274,7 @@ fn another_authority_is_trusted_by_all_before_anybody_shows_its_certificate() {
     for _ in 0..4 {
         obey(&mut scene, &present);
         present = desired(&scene).unwrap();
-        wish(&mut scene).present = Some(present.clone());
+        desired_tls(&mut scene).present = Some(present.clone());
         certificates.push((
             present.certificate.chain.clone(),
             present.authorities.concat(),
@@ -304,7 +304,7 @@ fn an_authority_that_comes_together_with_its_certificate_is_trusted_first_as_wel
     let joined = desired(&scene).unwrap();
     assert_eq!(joined.certificate.chain, "one.crt");
     assert_eq!(joined.authorities.concat(), "ab");
-    wish(&mut scene).present = Some(joined.clone());
+    desired_tls(&mut scene).present = Some(joined.clone());
     assert_eq!(
         desired(&scene).as_ref(),
         Some(&joined),
@@ -322,15 +322,15 @@ fn an_expired_certificate_is_replaced_although_those_who_ask_for_it_answer_nobod
         ..bundle(&old, Encryption::Required)
     };
     let mut scene = group(Some(present.clone()), new, Encryption::Required);
-    wish(&mut scene).client_auth = ClientAuth::Require;
+    desired_tls(&mut scene).client_auth = ClientAuth::Require;
     obey(&mut scene, &present);
     for index in 0..3 {
         scene.mute_data(index);
         scene.mute_duke(index.into());
     }
     assert_eq!(desired(&scene).unwrap().certificate.chain, "one.crt");
-    wish(&mut scene).has_expired = true;
-    wish(&mut scene).is_urgent = true;
+    desired_tls(&mut scene).has_expired = true;
+    desired_tls(&mut scene).is_urgent = true;
     let next = desired(&scene).unwrap();
     assert_eq!(next.certificate.chain, "two.crt");
     assert_eq!(next.authorities.concat(), "ab");
@@ -342,16 +342,16 @@ fn clients_are_asked_for_certificates_when_replicas_and_dukes_have_one_to_show()
     let first = bundle(&old, Encryption::Required);
     let mut scene = group(Some(first.clone()), new.clone(), Encryption::Required);
     obey(&mut scene, &first);
-    wish(&mut scene).client_auth = ClientAuth::Require;
+    desired_tls(&mut scene).client_auth = ClientAuth::Require;
     let why = "Secret/app: tls.crt may not be shown to servers".to_owned();
-    wish(&mut scene).offer = Err((Reason::CertificateUnusable, why));
+    desired_tls(&mut scene).offer = Err((Reason::CertificateUnusable, why));
     assert_eq!(desired(&scene).as_ref(), Some(&first));
     assert_eq!(told(&mut scene), [""; 0]);
 
-    wish(&mut scene).offer = Ok(new.clone());
+    desired_tls(&mut scene).offer = Ok(new.clone());
     let second = desired(&scene).unwrap();
     assert_eq!(second, bundle(&new, Encryption::Required));
-    wish(&mut scene).present = Some(second.clone());
+    desired_tls(&mut scene).present = Some(second.clone());
     assert_eq!(
         desired(&scene).as_ref(),
         Some(&second),
@@ -363,7 +363,7 @@ fn clients_are_asked_for_certificates_when_replicas_and_dukes_have_one_to_show()
     assert_eq!(third.client_auth, ClientAuth::Require);
 
     // That is not so before the last Duke has read it.
-    wish(&mut scene).present = Some(third.clone());
+    desired_tls(&mut scene).present = Some(third.clone());
     assert_eq!(scene.said(ConditionType::TlsReady).0, "NotYet");
     obey(&mut scene, &third);
     let asks = "tls-auth-clients".to_owned();
@@ -381,8 +381,8 @@ fn clients_are_asked_for_certificates_when_replicas_and_dukes_have_one_to_show()
     assert_eq!(scene.said(ConditionType::TlsReady).0, "AsWanted");
 
     // Nobody has to be ready for the way back.
-    wish(&mut scene).client_auth = ClientAuth::None;
-    wish(&mut scene).offer = Err((Reason::CertificateUnusable, String::new()));
+    desired_tls(&mut scene).client_auth = ClientAuth::None;
+    desired_tls(&mut scene).offer = Err((Reason::CertificateUnusable, String::new()));
     assert_eq!(desired(&scene), Some(second));
 }
 
@@ -397,7 +397,7 @@ fn a_renewed_certificate_is_read_without_a_restart_and_tried_again_until_it_is_t
     obey(&mut scene, &bundle(&old, Encryption::Required));
     let renewed = bundle(&new, Encryption::Required);
     assert_eq!(desired(&scene).as_ref(), Some(&renewed));
-    wish(&mut scene).present = Some(renewed.clone());
+    desired_tls(&mut scene).present = Some(renewed.clone());
     let lines = told(&mut scene);
     assert_eq!(lines.len(), 3);
     for line in &lines {
@@ -421,7 +421,7 @@ fn a_certificate_that_cannot_be_used_changes_nothing_and_says_so() {
     let mut scene = group(Some(present.clone()), old, Encryption::Required);
     obey(&mut scene, &present);
     let why = "Secret/app: tls.key does not match tls.crt".to_owned();
-    wish(&mut scene).offer = Err((Reason::CertificateUnusable, why));
+    desired_tls(&mut scene).offer = Err((Reason::CertificateUnusable, why));
     assert_eq!(desired(&scene), Some(present));
     assert_eq!(told(&mut scene), [""; 0]);
     let (reason, message, phase) = scene.said(ConditionType::TlsReady);
@@ -467,8 +467,8 @@ fn a_group_whose_spec_is_refused_can_be_drained_and_gets_its_next_certificate() 
         ("Some(true)".to_owned(), "next.crt".to_owned())
     );
     // What else the spec asks for is not followed: another authority, or no TLS.
-    wish(&mut scene).offer = Ok(offer("other", &["other"]));
-    wish(&mut scene).goal = Encryption::Offered;
+    desired_tls(&mut scene).offer = Ok(offer("other", &["other"]));
+    desired_tls(&mut scene).goal = Encryption::Offered;
     assert_eq!(kept(&mut scene).1, "old.crt");
     let told = |scene: &mut Scene, kind: &str| {
         let conditions = scene.refuse().status.conditions;
@@ -478,10 +478,10 @@ fn a_group_whose_spec_is_refused_can_be_drained_and_gets_its_next_certificate() 
     assert_eq!(told(&mut scene, "TLSReady"), "True");
     assert_eq!(told(&mut scene, "Updated"), "Unknown");
     // That there is no next one is said.
-    wish(&mut scene).has_expired = true;
+    desired_tls(&mut scene).has_expired = true;
     assert_eq!(told(&mut scene, "TLSReady"), "False");
-    wish(&mut scene).has_expired = false;
-    wish(&mut scene).offer = Err((Reason::CertificateUnusable, "it is gone".to_owned()));
+    desired_tls(&mut scene).has_expired = false;
+    desired_tls(&mut scene).offer = Err((Reason::CertificateUnusable, "it is gone".to_owned()));
     assert_eq!(told(&mut scene, "TLSReady"), "False");
     assert_eq!(kept(&mut scene).1, "old.crt");
 }
@@ -499,7 +499,7 @@ fn a_change_of_authority_is_hurried_and_not_called_done_between_its_steps() {
         obey(&mut scene, &present);
         assert_eq!(scene.said(ConditionType::TlsReady).0, "NotYet");
         present = desired(&scene).unwrap();
-        wish(&mut scene).present = Some(present.clone());
+        desired_tls(&mut scene).present = Some(present.clone());
         assert!(!scene.renewals_within(11).is_empty());
     }
     obey(&mut scene, &present);

@@ -21,7 +21,7 @@ use crate::{
         plan::{
             config::hostnames::Hostnames,
             input::{
-                tls::{Offer, Wish},
+                tls::{DesiredTls, Offer},
                 view::GroupView,
             },
         },
@@ -133,7 +133,7 @@ fn certify(scene: &mut Scene, pods: u16) {
     };
     let data = scene.observed.data.iter().map(|pod| pod.facts.uid.clone());
     let dukes = scene.observed.dukes.iter().map(|pod| pod.facts.uid.clone());
-    let mut wish = Wish {
+    let mut desired_tls = DesiredTls {
         offer: Ok(offer),
         warning: None,
         client_auth: ClientAuth::None,
@@ -144,13 +144,13 @@ fn certify(scene: &mut Scene, pods: u16) {
         is_asked_for: true,
         speaking: data.chain(dukes).collect(),
     };
-    wish.present = wish.first(wish.goal);
-    let [_, (directive, path), _] = wish.present.as_ref().unwrap().files();
+    desired_tls.present = desired_tls.first(desired_tls.goal);
+    let [_, (directive, path), _] = desired_tls.present.as_ref().unwrap().files();
     servers_have(scene, directive, |_| path.clone());
     for index in 0..3 {
         scene.report(index).certificate.clone_from(&path);
     }
-    scene.desired.config.encryption = Some(wish);
+    scene.desired.config.encryption = Some(desired_tls);
 }
 
 #[test]

@@ -4,7 +4,7 @@ use crate::controller::{
     observe::Observation,
     plan::{
         config::{credentials::refused, sizing::Sizing},
-        input::{Requirements, mode::Activity, tls::Wish, view::GroupView},
+        input::{Requirements, mode::Activity, tls::DesiredTls, view::GroupView},
         master::follow,
         pods::{growth::size::Size, hibernation::Hibernation, one_pod, retained},
     },
@@ -126,6 +126,6 @@ pub(crate) fn halted(spec: &Requirements, observed: &Observation) -> Requirement
     let mut desired = spec.clone();
     desired.activity = activity;
     desired.master.quorum = reports.map(|report| report.quorum).max();
-    desired.config.encryption = spec.config.encryption.as_ref().and_then(Wish::kept);
+    desired.config.encryption = spec.config.encryption.as_ref().and_then(DesiredTls::kept);
     desired
 }

@@ -76,10 +76,19 @@ pub(crate) fn kept(now: &GroupView<'_>) -> Published {
         .chain(now.desired.credentials.bindings.logins.keys());
     let found = names.find_map(|name| live(now.observed, name));
     let found = found.map(Published::read).unwrap_or_default();
-    let is_replacing = now.desired.config.encryption.as_ref().is_some_and(|wish| {
-        let both = wish.offer.as_ref().ok().zip(wish.present.as_ref());
-        both.is_some_and(|(offer, present)| offer.certificate != present.certificate)
-    });
+    let is_replacing = now
+        .desired
+        .config
+        .encryption
+        .as_ref()
+        .is_some_and(|desired_tls| {
+            let both = desired_tls
+                .offer
+                .as_ref()
+                .ok()
+                .zip(desired_tls.present.as_ref());
+            both.is_some_and(|(offer, present)| offer.certificate != present.certificate)
+        });
     let is_loading = is_replacing || encryption::with_former_files(now).next().is_some();
     Published {
         has_short_hosts: found.has_short_hosts && is_loading,

@@ -35,11 +35,11 @@ pub(super) fn of_certificate(
     request: &Request,
     desired: &DiscoveryStatus,
 ) -> Option<Obstacle> {
-    let wish = now.desired.config.encryption.as_ref();
-    let wish = wish.filter(|it| it.is_asked_for)?;
+    let desired_tls = now.desired.config.encryption.as_ref();
+    let desired_tls = desired_tls.filter(|it| it.is_asked_for)?;
     let hosts = desired.hosts.values().chain(&desired.duke_host);
     let hosts: Vec<String> = hosts.cloned().collect();
-    if let Ok(offer) = &wish.offer {
+    if let Ok(offer) = &desired_tls.offer {
         let missing = certificate::missing_names(&offer.certificate, &hosts).join(", ");
         if !missing.is_empty() && request.has_own_certificate {
             let undo = if is_exposed_shard(now) {
@@ -60,7 +60,7 @@ pub(super) fn of_certificate(
             )));
         }
     }
-    let present = wish.present.as_ref();
+    let present = desired_tls.present.as_ref();
     let is_mounted =
         present.is_some_and(|it| certificate::missing_names(&it.certificate, &hosts).is_empty());
     (!is_mounted).then(|| pending("waiting for the certificate with the hostnames; see TLSReady"))

@@ -26,7 +26,7 @@ use crate::{
     controller::{
         observe::{DataPod, DukePod, MainContainer, Phase, PodFacts},
         plan::{
-            input::{tls::Wish, view::GroupView},
+            input::{tls::DesiredTls, view::GroupView},
             step::{Action, DukeCommand, ServerCommand, Step},
         },
         state::ReconcileState,
@@ -46,17 +46,17 @@ const OWN: &str = "tls-cert-file";
 /// What the Secret should say now; nothing as long as there is no certificate.
 #[must_use]
 pub fn decide(now: &GroupView<'_>) -> Option<Bundle> {
-    let wish = now.desired.config.encryption.as_ref()?;
-    let Some(present) = &wish.present else {
-        return wish.first(stage(now, wish)?);
+    let desired_tls = now.desired.config.encryption.as_ref()?;
+    let Some(present) = &desired_tls.present else {
+        return desired_tls.first(stage(now, desired_tls)?);
     };
-    let next = next(now, wish, present);
-    let (certificate, authorities) = rotate(now, wish, present);
+    let next = next(now, desired_tls, present);
+    let (certificate, authorities) = rotate(now, desired_tls, present);
     Some(Bundle {
         certificate,
         authorities,
-        client_auth: client_auth(now, wish, present),
-        encryption: if is_in_force(now, wish, next) {
+        client_auth: client_auth(now, desired_tls, present),
+        encryption: if is_in_force(now, desired_tls, next) {
             next
         } else {
             present.encryption
@@ -66,13 +66,19 @@ pub fn decide(now: &GroupView<'_>) -> Option<Bundle> {
 
 /// How far a group relies on TLS whose pods have no Secret, or have lost it. Nothing while servers run and none of them
 /// says so: those that stand go on with what they have read.
-fn stage(now: &GroupView<'_>, wish: &Wish) -> Option<Encryption> {
+fn stage(now: &GroupView<'_>, desired_tls: &DesiredTls) -> Option<Encryption> {
     let runs = |pod: &DataPod| pod.facts.main == MainContainer::Running;
-    let mut running = servers(now, wish).filter(|(pod, _)| runs(pod)).peekable();
+    let mut running = servers(now, desired_tls)
+        .filter(|(pod, _)| runs(pod))
+        .peekable();
     // Where nobody runs nobody has to be waited for.
     if now.is_fresh() || running.peek().is_none() {
-        let all = everybody_speaks(now, wish);
-        return Some(if all { wish.goal } else { Encryption::Offered });
+        let all = everybody_speaks(now, desired_tls);
+        return Some(if all {
+            desired_tls.goal
+        } else {
+            Encryption::Offered
+        });
     }
     let relied_on = running.filter_map(|(_, report)| {
         let config = &report?.config;
@@ -83,13 +89,13 @@ fn stage(now: &GroupView<'_>, wish: &Wish) -> Option<Encryption> {
 }
 
 /// The step after the present one.
-fn next(now: &GroupView<'_>, wish: &Wish, present: &Bundle) -> Encryption {
-    if !everybody_speaks(now, wish) {
+fn next(now: &GroupView<'_>, desired_tls: &DesiredTls, present: &Bundle) -> Encryption {
+    if !everybody_speaks(now, desired_tls) {
         return Encryption::Offered;
     }
-    match (present.encryption, wish.goal) {
+    match (present.encryption, desired_tls.goal) {
         (Encryption::Offered, Encryption::Links | Encryption::Required)
-            if have_read(now, wish, present) =>
+            if have_read(now, desired_tls, present) =>
         {
             Encryption::Links
         }
@@ -101,28 +107,34 @@ fn next(now: &GroupView<'_>, wish: &Wish, present: &Bundle) -> Encryption {
 }
 
 /// Whether clients are to show a certificate from now on.
-fn client_auth(now: &GroupView<'_>, wish: &Wish, present: &Bundle) -> ClientAuth {
-    if !wish.is_asked_for {
+fn client_auth(now: &GroupView<'_>, desired_tls: &DesiredTls, present: &Bundle) -> ClientAuth {
+    if !desired_tls.is_asked_for {
         return present.client_auth;
     }
     // What is offered may be shown wherever it has to be.
-    let offer = wish.offer.as_ref().ok();
+    let offer = desired_tls.offer.as_ref().ok();
     let is_shown = offer.is_some_and(|offer| offer.certificate == present.certificate);
-    if wish.client_auth <= present.client_auth || (is_shown && have_read(now, wish, present)) {
-        wish.client_auth
+    if desired_tls.client_auth <= present.client_auth
+        || (is_shown && have_read(now, desired_tls, present))
+    {
+        desired_tls.client_auth
     } else {
         present.client_auth
     }
 }
 
 /// The certificate and the authorities after the present ones.
-fn rotate(now: &GroupView<'_>, wish: &Wish, present: &Bundle) -> (Certificate, Vec<String>) {
+fn rotate(
+    now: &GroupView<'_>,
+    desired_tls: &DesiredTls,
+    present: &Bundle,
+) -> (Certificate, Vec<String>) {
     let Bundle {
         certificate,
         authorities,
         ..
     } = present.clone();
-    let Ok(offer) = &wish.offer else {
+    let Ok(offer) = &desired_tls.offer else {
         return (certificate, authorities);
     };
     let new: Vec<String> = offer
@@ -133,15 +145,16 @@ fn rotate(now: &GroupView<'_>, wish: &Wish, present: &Bundle) -> (Certificate, V
         .collect();
     // The next one need not be fit to be shown to those who still ask for one.
     let is_asked =
-        present.client_auth != ClientAuth::None || !unaware(now, wish, present).is_empty();
-    let is_trusted = if wish.client_auth == ClientAuth::None && is_asked && !wish.has_expired {
-        false
-    } else if new.is_empty() {
-        // A lone authority is that of the certificate in force.
-        authorities.len() == 1 || have_read(now, wish, present)
-    } else {
-        wish.has_expired && !does_anybody_answer(now, wish)
-    };
+        present.client_auth != ClientAuth::None || !unaware(now, desired_tls, present).is_empty();
+    let is_trusted =
+        if desired_tls.client_auth == ClientAuth::None && is_asked && !desired_tls.has_expired {
+            false
+        } else if new.is_empty() {
+            // A lone authority is that of the certificate in force.
+            authorities.len() == 1 || have_read(now, desired_tls, present)
+        } else {
+            desired_tls.has_expired && !does_anybody_answer(now, desired_tls)
+        };
     let authorities = [authorities, new].concat();
     if !is_trusted {
         return (certificate, authorities);
@@ -164,59 +177,64 @@ fn serving<'a>(now: &GroupView<'a>) -> impl Iterator<Item = &'a PodFacts> {
     all.filter(move |facts| facts.may_serve(time))
 }
 
-fn everybody_speaks(now: &GroupView<'_>, wish: &Wish) -> bool {
-    serving(now).all(|facts| wish.speaking.contains(&facts.uid))
+fn everybody_speaks(now: &GroupView<'_>, desired_tls: &DesiredTls) -> bool {
+    serving(now).all(|facts| desired_tls.speaking.contains(&facts.uid))
 }
 
 /// Data pods that run and can speak TLS, with their answers.
 fn servers<'a>(
     now: &GroupView<'a>,
-    wish: &Wish,
+    desired_tls: &DesiredTls,
 ) -> impl Iterator<Item = (&'a DataPod, Option<&'a NodeReport>)> {
     let data = now.observed.data.iter();
-    data.filter(|pod| pod.facts.is_running() && wish.speaking.contains(&pod.facts.uid))
+    data.filter(|pod| pod.facts.is_running() && desired_tls.speaking.contains(&pod.facts.uid))
         .map(|pod| (pod, pod.answer.given()))
 }
 
 /// The same of Dukes.
 fn dukes<'a>(
     now: &GroupView<'a>,
-    wish: &Wish,
+    desired_tls: &DesiredTls,
 ) -> impl Iterator<Item = (&'a DukePod, Option<&'a DukeReport>)> {
     let dukes = now.observed.dukes.iter();
     dukes
-        .filter(|pod| pod.facts.is_running() && wish.speaking.contains(&pod.facts.uid))
+        .filter(|pod| pod.facts.is_running() && desired_tls.speaking.contains(&pod.facts.uid))
         .map(|pod| (pod, pod.answer.given()))
 }
 
-fn does_anybody_answer(now: &GroupView<'_>, wish: &Wish) -> bool {
-    servers(now, wish).any(|(_, report)| report.is_some())
-        || dukes(now, wish).any(|(_, report)| report.is_some())
+fn does_anybody_answer(now: &GroupView<'_>, desired_tls: &DesiredTls) -> bool {
+    servers(now, desired_tls).any(|(_, report)| report.is_some())
+        || dukes(now, desired_tls).any(|(_, report)| report.is_some())
 }
 
 /// The pods to wait for that have not read the certificate, and the authorities that come with it, or do not say.
-fn behind<'a>(now: &GroupView<'a>, wish: &Wish, present: &Bundle) -> Vec<&'a str> {
-    let servers = servers(now, wish).filter(|(_, report)| report.is_none());
-    let dukes = dukes(now, wish).filter(|(_, report)| report.is_none());
+fn behind<'a>(now: &GroupView<'a>, desired_tls: &DesiredTls, present: &Bundle) -> Vec<&'a str> {
+    let servers = servers(now, desired_tls).filter(|(_, report)| report.is_none());
+    let dukes = dukes(now, desired_tls).filter(|(_, report)| report.is_none());
     let silent = servers
         .map(|(pod, _)| &pod.facts)
         .chain(dukes.map(|(pod, _)| &pod.facts))
-        .chain(starting(now, wish, present));
+        .chain(starting(now, desired_tls, present));
     // One that is ready may only have missed a look.
-    let is_awaited = |facts: &&PodFacts| !wish.has_expired && (facts.ready || !wish.is_urgent);
-    let mut behind = with_another_certificate(now, wish, present);
+    let is_awaited =
+        |facts: &&PodFacts| !desired_tls.has_expired && (facts.ready || !desired_tls.is_urgent);
+    let mut behind = with_another_certificate(now, desired_tls, present);
     behind.extend(silent.filter(is_awaited).map(|facts| facts.name.as_str()));
     behind
 }
 
 /// While the certificate is being changed, the data pods that have a node and do not run yet: their servers start with the files
 /// that they were given before their image was there.
-fn starting<'a>(now: &GroupView<'a>, wish: &Wish, present: &Bundle) -> Vec<&'a PodFacts> {
-    let is_changed = wish.offer.as_ref().is_ok_and(|offer| {
+fn starting<'a>(
+    now: &GroupView<'a>,
+    desired_tls: &DesiredTls,
+    present: &Bundle,
+) -> Vec<&'a PodFacts> {
+    let is_changed = desired_tls.offer.as_ref().is_ok_and(|offer| {
         offer.certificate != present.certificate || offer.authorities != present.authorities
     });
     let is_starting = |facts: &&PodFacts| {
-        let has_files = facts.node.is_some() && wish.speaking.contains(&facts.uid);
+        let has_files = facts.node.is_some() && desired_tls.speaking.contains(&facts.uid);
         is_changed && has_files && facts.phase == Phase::Pending && !facts.terminating
     };
     let all = now.observed.data.iter().map(|pod| &pod.facts);
@@ -226,31 +244,32 @@ fn starting<'a>(now: &GroupView<'a>, wish: &Wish, present: &Bundle) -> Vec<&'a P
 /// The pods that answer, and have read another certificate or other authorities.
 fn with_another_certificate<'a>(
     now: &GroupView<'a>,
-    wish: &Wish,
+    desired_tls: &DesiredTls,
     present: &Bundle,
 ) -> Vec<&'a str> {
     let files = present.files();
     let path = files.iter().find(|(name, _)| *name == OWN);
     let path = path.map(|(_, path)| path);
-    let servers = servers(now, wish)
+    let servers = servers(now, desired_tls)
         .filter(|(_, report)| report.is_some_and(|report| report.config.get(OWN) != path))
         .map(|(pod, _)| pod.facts.name.as_str());
-    let dukes = dukes(now, wish)
+    let dukes = dukes(now, desired_tls)
         .filter(|(_, report)| report.is_some_and(|report| Some(&report.certificate) != path))
         .map(|(pod, _)| pod.facts.name.as_str());
     servers.chain(dukes).collect()
 }
 
 /// The pods that ask clients for certificates otherwise than the Secret says. Older Dukes do not tell.
-fn unaware<'a>(now: &GroupView<'a>, wish: &Wish, present: &Bundle) -> Vec<&'a str> {
+fn unaware<'a>(now: &GroupView<'a>, desired_tls: &DesiredTls, present: &Bundle) -> Vec<&'a str> {
     let switches = present.switches();
     let desired = switches.iter().find(|(name, _)| *name == ASKS);
     let differs = |told: Option<&String>| {
         told.is_some_and(|told| !told.is_empty() && desired.is_some_and(|(_, value)| value != told))
     };
     let servers =
-        servers(now, wish).filter_map(|(pod, report)| Some((&pod.facts, &report?.config)));
-    let dukes = dukes(now, wish).filter_map(|(pod, report)| Some((&pod.facts, &report?.settings)));
+        servers(now, desired_tls).filter_map(|(pod, report)| Some((&pod.facts, &report?.config)));
+    let dukes =
+        dukes(now, desired_tls).filter_map(|(pod, report)| Some((&pod.facts, &report?.settings)));
     let all = servers
         .chain(dukes)
         .filter(|(_, told)| differs(told.get(ASKS)));
@@ -259,26 +278,29 @@ fn unaware<'a>(now: &GroupView<'a>, wish: &Wish, present: &Bundle) -> Vec<&'a st
 
 /// The names of the pods that say that they have yet to read the Secret.
 pub fn with_former_files<'a>(now: &GroupView<'a>) -> impl Iterator<Item = &'a str> {
-    let wish = now.desired.config.encryption.as_ref();
-    let found = wish.and_then(|wish| {
-        let present = wish.present.as_ref()?;
-        let told = with_another_certificate(now, wish, present);
-        Some([told, unaware(now, wish, present)])
+    let desired_tls = now.desired.config.encryption.as_ref();
+    let found = desired_tls.and_then(|desired_tls| {
+        let present = desired_tls.present.as_ref()?;
+        let told = with_another_certificate(now, desired_tls, present);
+        Some([told, unaware(now, desired_tls, present)])
     });
     found.into_iter().flatten().flatten()
 }
 
-fn have_read(now: &GroupView<'_>, wish: &Wish, present: &Bundle) -> bool {
-    behind(now, wish, present).is_empty()
+fn have_read(now: &GroupView<'_>, desired_tls: &DesiredTls, present: &Bundle) -> bool {
+    behind(now, desired_tls, present).is_empty()
 }
 
 /// Whether all servers and Dukes are as they should be at this step.
-fn is_in_force(now: &GroupView<'_>, wish: &Wish, step: Encryption) -> bool {
-    let Some(present) = &wish.present else {
+fn is_in_force(now: &GroupView<'_>, desired_tls: &DesiredTls, step: Encryption) -> bool {
+    let Some(present) = &desired_tls.present else {
         return false;
     };
     let at_step = at(present, step);
-    let (mut servers, mut dukes) = (servers(now, wish).peekable(), dukes(now, wish).peekable());
+    let (mut servers, mut dukes) = (
+        servers(now, desired_tls).peekable(),
+        dukes(now, desired_tls).peekable(),
+    );
     let needs_dukes = !now.is_following() && !now.is_dukeless();
     let are_there = servers.peek().is_some() && (dukes.peek().is_some() || !needs_dukes);
     are_there
@@ -326,19 +348,19 @@ fn differing(report: &NodeReport, desired: &Bundle) -> Vec<(String, String)> {
 /// Brings running servers to what the Secret says, and to the next step; then the Dukes.
 #[must_use]
 pub fn steps(now: &GroupView<'_>, state: &ReconcileState) -> Vec<Step> {
-    let Some(wish) = &now.desired.config.encryption else {
+    let Some(desired_tls) = &now.desired.config.encryption else {
         return Vec::new();
     };
-    let Some(present) = &wish.present else {
+    let Some(present) = &desired_tls.present else {
         return Vec::new();
     };
     let desired = Bundle {
-        client_auth: client_auth(now, wish, present),
-        ..at(present, next(now, wish, present))
+        client_auth: client_auth(now, desired_tls, present),
+        ..at(present, next(now, desired_tls, present))
     };
     let mut steps = Vec::new();
     let mut are_ready = true;
-    for (pod, report) in servers(now, wish) {
+    for (pod, report) in servers(now, desired_tls) {
         let (Some(report), Some(server)) = (report, pod.address()) else {
             are_ready = false;
             continue;
@@ -374,7 +396,7 @@ pub fn steps(now: &GroupView<'_>, state: &ReconcileState) -> Vec<Step> {
     let is_due = |known: &str| {
         (are_ready && known != value) || (admits_agents && known == Encryption::Required.as_str())
     };
-    for (pod, report) in dukes(now, wish) {
+    for (pod, report) in dukes(now, desired_tls) {
         let relies_on = report.and_then(relies_on);
         if let Some(duke) = pod.address().filter(|_| relies_on.is_some_and(is_due)) {
             let action = Action::Duke(
@@ -394,10 +416,10 @@ pub fn steps(now: &GroupView<'_>, state: &ReconcileState) -> Vec<Step> {
 /// The verdict on how a group is encrypted; none for one that is not to be.
 #[must_use]
 pub fn verdict(now: &GroupView<'_>) -> Option<Verdict> {
-    let wish = now.desired.config.encryption.as_ref()?;
-    let (truth, reason, message) = if wish.is_asked_for {
-        judge(now, wish)
-    } else if wish.present.is_none() && wish.offer.is_err() {
+    let desired_tls = now.desired.config.encryption.as_ref()?;
+    let (truth, reason, message) = if desired_tls.is_asked_for {
+        judge(now, desired_tls)
+    } else if desired_tls.present.is_none() && desired_tls.offer.is_err() {
         let message = format!(
             "Secret/{} is missing, and the operator needs it to disable TLS; restore it, or set \
              spec.tls again",
@@ -416,15 +438,15 @@ pub fn verdict(now: &GroupView<'_>) -> Option<Verdict> {
     })
 }
 
-fn judge(now: &GroupView<'_>, wish: &Wish) -> (ConditionStatus, Reason, String) {
+fn judge(now: &GroupView<'_>, desired_tls: &DesiredTls) -> (ConditionStatus, Reason, String) {
     let no = |reason, message| (ConditionStatus::False, reason, message);
-    let offer = match &wish.offer {
+    let offer = match &desired_tls.offer {
         Ok(offer) => offer,
         Err((reason, why)) => {
-            let meanwhile = match &wish.present {
+            let meanwhile = match &desired_tls.present {
                 Some(_) => "until then the current certificate remains in use",
                 None if now.is_fresh() => "until then no pod can start",
-                None if !wish.speaking.is_empty() => {
+                None if !desired_tls.speaking.is_empty() => {
                     "until then no new pod can start, and the operator cannot connect to running pods"
                 }
                 None => "until then connections remain unencrypted",
@@ -432,8 +454,8 @@ fn judge(now: &GroupView<'_>, wish: &Wish) -> (ConditionStatus, Reason, String) 
             return no(*reason, format!("{why}; {meanwhile}"));
         }
     };
-    let Some(present) = &wish.present else {
-        let message = match stage(now, wish) {
+    let Some(present) = &desired_tls.present else {
+        let message = match stage(now, desired_tls) {
             Some(_) => "the operator is writing the certificate".to_owned(),
             None => format!(
                 "Secret/{} is missing, and the operator cannot connect to any server with the new \
@@ -443,17 +465,17 @@ fn judge(now: &GroupView<'_>, wish: &Wish) -> (ConditionStatus, Reason, String) 
         };
         return no(Reason::NotYet, message);
     };
-    if let Some(warning) = &wish.warning {
+    if let Some(warning) = &desired_tls.warning {
         return no(Reason::CertificateUnusable, warning.clone());
     }
-    if wish.has_expired && offer.certificate == present.certificate {
+    if desired_tls.has_expired && offer.certificate == present.certificate {
         let message = "the current certificate has expired; provide a new one".to_owned();
         return no(Reason::CertificateUnusable, message);
     }
-    if let Some(message) = under_way(now, wish, present) {
+    if let Some(message) = under_way(now, desired_tls, present) {
         return no(Reason::NotYet, message);
     }
-    let message = match wish.goal {
+    let message = match desired_tls.goal {
         Encryption::Offered | Encryption::Links => {
             "internal connections use TLS, and clients may use TLS or plaintext"
         }
@@ -463,24 +485,26 @@ fn judge(now: &GroupView<'_>, wish: &Wish) -> (ConditionStatus, Reason, String) 
 }
 
 /// What has yet to happen until the group is encrypted as wanted, as a sentence.
-fn under_way(now: &GroupView<'_>, wish: &Wish, present: &Bundle) -> Option<String> {
-    if !everybody_speaks(now, wish) {
+fn under_way(now: &GroupView<'_>, desired_tls: &DesiredTls, present: &Bundle) -> Option<String> {
+    if !everybody_speaks(now, desired_tls) {
         return Some("the operator is replacing pods that have no certificate".to_owned());
     }
-    let behind = behind(now, wish, present).join(", ");
+    let behind = behind(now, desired_tls, present).join(", ");
     if !behind.is_empty() {
         return Some(format!(
             "waiting for the certificate to be loaded by {behind}"
         ));
     }
-    if rotate(now, wish, present) != (present.certificate.clone(), present.authorities.clone()) {
+    if rotate(now, desired_tls, present)
+        != (present.certificate.clone(), present.authorities.clone())
+    {
         return Some("the operator is rotating the certificate or its CA".to_owned());
     }
-    if present.encryption != wish.goal {
+    if present.encryption != desired_tls.goal {
         return Some("connections are switching to the new TLS mode".to_owned());
     }
-    let who = match unaware(now, wish, present).as_slice() {
-        [] if present.client_auth == wish.client_auth => return None,
+    let who = match unaware(now, desired_tls, present).as_slice() {
+        [] if present.client_auth == desired_tls.client_auth => return None,
         [] => "servers and Dukes".to_owned(),
         pods => pods.join(", "),
     };

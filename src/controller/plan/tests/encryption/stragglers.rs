@@ -2,7 +2,7 @@
 
 use duke_core::settings::Encryption;
 
-use super::{Scene, bundle, desired, group, obey, offer, wish};
+use super::{Scene, bundle, desired, desired_tls, group, obey, offer};
 use crate::{
     api::{ClientAuth, ConditionType},
     controller::observe::Phase,
@@ -26,7 +26,7 @@ fn half_way() -> Scene {
 #[test]
 fn in_the_last_week_a_server_is_waited_for_as_long_as_it_is_ready() {
     let mut scene = half_way();
-    wish(&mut scene).is_urgent = true;
+    desired_tls(&mut scene).is_urgent = true;
     scene.mute_data(1);
     for (is_ready, expected) in [(true, "one.crt"), (false, "two.crt")] {
         scene.pod(1).facts.ready = is_ready;
@@ -57,7 +57,7 @@ fn a_certificate_that_clients_may_not_show_comes_when_nobody_asks_for_one_any_mo
     let mut scene = group(Some(strict.clone()), new, Encryption::Required);
     obey(&mut scene, &strict);
     assert_eq!(desired(&scene).as_ref(), Some(&relaxed));
-    wish(&mut scene).present = Some(relaxed.clone());
+    desired_tls(&mut scene).present = Some(relaxed.clone());
     assert_eq!(shown(&scene), "one.crt");
     obey(&mut scene, &relaxed);
     assert_eq!(shown(&scene), "two.crt");
