@@ -103,7 +103,7 @@ fn former_archiver<'a>(now: &GroupView<'a>) -> Option<&'a str> {
     (may_wait && observed.order.is_none()).then_some(pod.facts.name.as_str())
 }
 
-/// The data of all servers together, in the form of [`pipeline_mover_api::backup::Options::kept_data`].
+/// The data of all servers together, in the form of [`pipeline_mover_api::backup::Config::kept_data`].
 fn describe(now: &GroupView<'_>) -> Option<String> {
     let mut all = BTreeMap::new();
     for (id, offset) in holders(now).flat_map(|(pod, it)| positions(pod, it)) {
