@@ -208,6 +208,8 @@ fn other_users(
     let has_named_users = report.users.iter().any(|(user, verdict)| {
         user != CLIENT_USER && user != link_user && *verdict == Verdict::Accepted
     });
+    // A trial login cannot tell a disabled `default` from one with another password. A Pipeline never disables it.
+    let may_be_disabled = report.method != LoginMethod::Hashes && !is_pipeline;
     for (user, verdict) in &report.users {
         let is_default = user == CLIENT_USER;
         let field = if is_default {
@@ -217,7 +219,9 @@ fn other_users(
         };
         let is_internal = is_pipeline
             && (RESERVED_USERS.contains(&user.as_str()) || user.starts_with("replica-s"));
-        let list = if is_default && has_named_users {
+        let list = if is_default
+            && (has_named_users || (may_be_disabled && *verdict == Verdict::Rejected))
+        {
             &mut findings.doubts
         } else {
             &mut findings.servers
@@ -442,6 +446,13 @@ mod tests {
             assert!(has_only(&found.servers, obstacle), "{users}: {found:?}");
             assert!(has_only(&found.doubts, doubt), "{users}: {found:?}");
         }
+        let tried = json!({ "method": "DefaultUser", "users": { "default": "Rejected" } });
+        let tried: LoginReport = serde_json::from_value(tried).unwrap();
+        let found = reported(&auth, &json!({ "secretName": "dr" }), "True", Some(&tried));
+        assert!(
+            found.servers.is_empty() && has_only(&found.doubts, "spec.auth.secret"),
+            "{found:?}"
+        );
     }
 
     #[test]
