@@ -57,28 +57,32 @@ pub fn halt(
 
 /// Why this operator cannot manage the group's pods, with the remedy.
 pub(crate) fn unsupported_pods(desired: &Requirements, observed: &Observation) -> Option<String> {
-    let data = observed.data.iter().map(|pod| &pod.facts);
-    let data = data.filter(|it| !it.has_forwarder && !it.is_over());
+    let mut data = observed.data.iter().map(|pod| &pod.facts);
+    let old_data = data.find(|it| !it.has_forwarder && !it.is_over());
     let is_unsupported = |pod: &&DukePod| pod.answer.given().is_some_and(|it| it.is_unsupported);
-    let dukes = observed
-        .dukes
-        .iter()
-        .filter(is_unsupported)
-        .map(|pod| &pod.facts);
-    let (pod, names) = (&data.chain(dukes).next()?.name, &desired.names);
-    let mut message = format!(
-        "{pod} comes from a release that this operator cannot manage, so the Services will not follow a failover. \
-         Install the operator of commit e3b53e21, run kubectl pipeline restart {}, and upgrade again",
+    let old_duke = observed.dukes.iter().find(is_unsupported);
+    let pod = &old_data.or(old_duke.map(|it| &it.facts))?.name;
+    let names = &desired.names;
+    let scale = format!("kubectl scale --replicas=0 deployment/{}", names.duke());
+    let restart = format!(
+        "prepare a rollback as in docs/upgrades.md, install the operator of commit e3b53e21, run kubectl pipeline restart {}, \
+         and upgrade again",
         names.pipeline()
     );
-    if desired.pods.persists && observed.data.iter().all(|it| it.facts.claim.is_some()) {
-        let [set, dukes] = [names.data(), names.duke()];
-        message = format!(
-            "{message}. If a short outage is acceptable, the group can instead restart from its volumes: \
-             kubectl scale --replicas=0 statefulset/{set} deployment/{dukes}"
-        );
-    }
-    Some(message)
+    let has_volumes =
+        desired.pods.persists && observed.data.iter().all(|it| it.facts.claim.is_some());
+    let remedy = match old_data {
+        None => format!("replace the Dukes, while the master keeps serving: {scale}"),
+        Some(_) if has_volumes => format!(
+            "restart the group from its volumes, with a short outage: {scale} statefulset/{}. To avoid the outage, {restart}",
+            names.data()
+        ),
+        Some(_) => restart,
+    };
+    Some(format!(
+        "{pod} comes from a release that this operator cannot manage, so the Services will not follow a failover. \
+         Remove any spec.paused or outdated spec.duke.image, and then {remedy}"
+    ))
 }
 
 /// The steps that keep a halted group's clients and certificates working.

@@ -50,7 +50,7 @@ async fn created(spec: &Value) -> Api {
         if has_pod {
             api.put(
                 POD,
-                json!({ "metadata": metadata, "spec": super::data_pod_spec(), "status": { "phase": "Running" } }),
+                json!({ "metadata": metadata, "spec": data_pod_spec(), "status": { "phase": "Running" } }),
             );
         }
         let context = operator(&api);

@@ -41,8 +41,14 @@ fn hold(observed: &Observation, status: &ShardedPipelineStatus) -> Option<String
     let template = &observed.parent.spec.template;
     // The volumes get the record of a promotion before a resharding stops updating them.
     let mut both = observed.parent.status.iter().chain([status]);
+    let statuses = observed.shards.values().filter_map(|it| it.status.as_ref());
+    let mut reasons = statuses.flat_map(|it| &it.conditions).map(Reason::of);
     let holds = [
         (observed.invalid.is_some(), "a valid spec"),
+        (
+            reasons.any(|it| it == Some(Reason::UnsupportedPods)),
+            "the update of the shards whose pods are too old",
+        ),
         (template.paused == Some(true), "the end of the pause"),
         (template.hibernated == Some(true), "the end of hibernation"),
         (

@@ -118,11 +118,13 @@ fn a_group_with_a_pod_of_an_unsupported_release_gets_only_a_status() {
             assert_eq!(lines(&plan), [""; 0]);
             assert_eq!(plan.status.phase, Some(Phase::Degraded));
             let message = plan.status.phase_reason.unwrap();
-            assert!(
-                message.contains("kubectl pipeline restart tea"),
-                "{message}"
-            );
-            assert!(!message.contains("kubectl scale"), "it has no volumes");
+            let remedy = if is_duke {
+                "deployment/duke-tea"
+            } else {
+                "kubectl pipeline restart tea"
+            };
+            assert!(message.contains(remedy), "{message}");
+            assert!(!message.contains("statefulset/"), "it has no volumes");
         }
     }
 }

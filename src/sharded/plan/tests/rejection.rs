@@ -1,7 +1,10 @@
 //! A target that rejects writes gets no slots, because Redis would complete the migration without those keys.
 
 use super::{is_at, is_released, model::World, shrinking};
-use crate::{api::sharded::StepStage, sharded::plan::action::Command};
+use crate::{
+    api::{ConditionType, Reason, Verdict, condition, sharded::StepStage},
+    sharded::plan::action::Command,
+};
 
 fn has_started(world: &World) -> bool {
     let mut commands = world.commands.iter();
@@ -55,4 +58,21 @@ fn read_only_reaches_the_target_after_its_cut_over() {
     world.observed.parent.spec.template.read_only = true;
     world.run_until(|world| world.observed.shards[&0].spec.read_only);
     assert!(is_at(StepStage::Moved)(&world));
+}
+
+#[test]
+fn no_resharding_starts_while_a_shard_has_unsupported_pods() {
+    let mut world = shrinking();
+    let status = world.observed.shards.get_mut(&0).unwrap().status.as_mut();
+    let ready = Verdict::new(ConditionType::Ready, false, Reason::UnsupportedPods, "");
+    condition::merge(
+        &mut status.unwrap().conditions,
+        &[ready],
+        None,
+        world.observed.now,
+    );
+    let status = world.plan().status;
+    let resharding = ConditionType::Resharding.find(&status.conditions).unwrap();
+    assert!(resharding.message.contains("too old"), "{resharding:?}");
+    assert_eq!(status.resharding.and_then(|it| it.step), None);
 }

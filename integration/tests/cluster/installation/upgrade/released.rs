@@ -119,7 +119,7 @@ async fn restart_from_volumes(release: Release, spec: &Value, service: &str) -> 
         let writers = test.start_writers(service).await?;
         progress::step("refusal", Box::pin(test.is_refused())).await?;
         stop_writers(writers).await?;
-        let remedy = "scale --replicas=0 statefulset/pipeline-demo deployment/duke-demo";
+        let remedy = "scale --replicas=0 deployment/duke-demo statefulset/pipeline-demo";
         group.says(&[remedy], SETTLE).await?;
         let pods = test.pods().await?;
         test.kubectl(&remedy.split(' ').collect::<Vec<_>>()).await?;
