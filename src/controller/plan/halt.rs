@@ -61,7 +61,7 @@ pub(crate) fn unsupported_pods(desired: &Requirements, observed: &Observation) -
     let old_data = data.find(|it| !it.has_forwarder && !it.is_over());
     let is_unsupported = |pod: &&DukePod| pod.answer.given().is_some_and(|it| it.is_unsupported);
     let old_duke = observed.dukes.iter().find(is_unsupported);
-    let pod = &old_data.or(old_duke.map(|it| &it.facts))?.name;
+    let pod = &old_data.or_else(|| old_duke.map(|it| &it.facts))?.name;
     let names = &desired.names;
     let scale = format!("kubectl scale --replicas=0 deployment/{}", names.duke());
     let restart = format!(
