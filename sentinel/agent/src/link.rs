@@ -9,7 +9,7 @@
 use std::fmt::Debug;
 use std::fs;
 use std::io;
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 
 use duke_proof::{Exchange, Nonce, Party, User};
@@ -20,7 +20,7 @@ use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 #[cfg(not(test))]
 use self::network::dial;
 use self::tls::Tls;
-use crate::settings::Server;
+use crate::settings::{Server, Settings};
 #[cfg(test)]
 use crate::stage::dial;
 
@@ -124,12 +124,23 @@ impl Link {
         })
     }
 
-    /// The same with another server. Without SNI, that server's relay does not forward the connection to the master.
-    pub(crate) async fn encrypt_to_server(self, tls: &Tls, host: IpAddr) -> io::Result<Self> {
+    /// Connects to another server of the group, with `tls` if the group's links require it.
+    pub(crate) async fn connect_to_peer(
+        settings: &Settings,
+        tls: Option<&Tls>,
+        host: IpAddr,
+    ) -> io::Result<Self> {
+        let tls = tls.zip(settings.tls_port);
+        let port = tls.map_or_else(|| settings.announced().port(), |(_, port)| port);
+        let link = Self::connect(&SocketAddr::new(host, port).to_string()).await?;
+        let Some((tls, _)) = tls else {
+            return Ok(link);
+        };
         Ok(Self {
-            stream: Box::new(tls.handshake_with(self.stream, Some(host)).await?),
+            // Without SNI, that server's relay does not forward the connection to the master.
+            stream: Box::new(tls.handshake_with(link.stream, Some(host)).await?),
             is_encrypted: true,
-            ..self
+            ..link
         })
     }
 

@@ -93,6 +93,7 @@ impl Metrics {
             self.status.counts.clone(),
         );
         self.status.gate.register(to);
+        self.status.memory.register(to);
         let build = Info::new([("version", env!("CARGO_PKG_VERSION"))]);
         to.register("build", "The version of this agent", build);
     }

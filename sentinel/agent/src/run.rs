@@ -19,6 +19,7 @@ use tracing::{info, warn};
 
 use self::full_disk::FullDisk;
 use self::pre_stop::PreStop;
+use self::relief::{Pauses, Relief};
 use self::stall::Stalls;
 use self::users::Users;
 use crate::dukes::Dukes;
@@ -47,6 +48,7 @@ mod data_lock;
 mod early_exit;
 mod full_disk;
 pub(crate) mod pre_stop;
+mod relief;
 mod script_cache;
 mod stale_reads;
 mod stall;
@@ -357,6 +359,7 @@ impl Agent {
             status: Arc::clone(&status),
         };
         let mut guards = JoinSet::new();
+        self.relieve_memory(&link, &mut guards);
         if let Some(shard) = self.shard.clone() {
             guards.spawn(async move { shard.run().await });
         }
@@ -378,6 +381,24 @@ impl Agent {
             }
         });
         guards
+    }
+
+    fn relieve_memory(&self, link: &Arc<KeptLink>, guards: &mut JoinSet<()>) {
+        let relief = Relief {
+            server: Arc::clone(link),
+            supervisor: Arc::clone(&self.supervisor),
+            status: Arc::clone(&self.status),
+        };
+        let pauses = Pauses {
+            settings: self.settings.clone(),
+            server: Arc::clone(link),
+            dukes: self.dukes.clone(),
+            monitor: Arc::clone(&self.monitor),
+            status: Arc::clone(&self.status),
+        };
+        let memory = Arc::clone(&self.supervisor.memory);
+        guards.spawn(async move { Box::pin(relief.run()).await });
+        guards.spawn(async move { Box::pin(pauses.run(&memory)).await });
     }
 
     /// Runs the server until it is given up, and says how it ended last. If this is dropped the server goes on.

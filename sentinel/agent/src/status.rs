@@ -1,4 +1,4 @@
-//! What the operator reads from `/status`: incidents since the agent started, and free space in the data directory.
+//! What the operator reads from `/status`: incidents since the agent started, free space in the data directory, and pacing.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -13,8 +13,10 @@ use serde_json::{Value, json};
 use tracing::warn;
 
 use self::gate::GateStatus;
+use self::memory::MemoryStatus;
 
 pub(crate) mod gate;
+mod memory;
 
 const DISK_PERIOD: Duration = Duration::from_secs(2);
 
@@ -89,6 +91,7 @@ impl Disk {
 pub(crate) struct Status {
     pub(crate) counts: Family<Labels, Counter>,
     pub(crate) gate: GateStatus,
+    pub(crate) memory: MemoryStatus,
     latest: Mutex<Latest>,
 }
 
@@ -112,6 +115,7 @@ impl Status {
         Self {
             counts,
             gate: GateStatus::default(),
+            memory: MemoryStatus::default(),
             latest: Mutex::default(),
         }
     }
@@ -177,8 +181,11 @@ impl Status {
         });
         let disk =
             |disk: Disk| json!({ "availableBytes": disk.available, "totalBytes": disk.total });
-        let body =
-            json!({ "incidents": incidents.collect::<Vec<_>>(), "disk": latest.disk.map(disk) });
+        let body = json!({
+            "incidents": incidents.collect::<Vec<_>>(),
+            "disk": latest.disk.map(disk),
+            "pacing": self.memory.pacing(),
+        });
         Page {
             format: "application/json",
             ..Page::line(StatusCode::OK, &body.to_string())

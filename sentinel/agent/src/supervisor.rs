@@ -39,7 +39,7 @@ use self::backoff::{Backoff, Life};
 use self::child::{Child, ExitCode, Reaper};
 pub(crate) use self::diagnosis::Fault;
 use self::diagnosis::{Finding, REJECTED_LOGIN};
-use self::memory::Memory;
+pub(crate) use self::memory::{Activity, Memory, Reading};
 use self::output::Output;
 pub(crate) use self::process::Process;
 use self::shedding::Shedding;
@@ -68,7 +68,7 @@ pub(crate) struct Supervisor {
     /// From its start until nothing of it is left.
     server: Mutex<Option<Child>>,
     output: Mutex<Option<Output>>,
-    memory: Arc<Memory>,
+    pub(crate) memory: Arc<Memory>,
     shedding: Shedding,
     /// Passed for each start.
     gate: Gate<()>,

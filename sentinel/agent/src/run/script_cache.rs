@@ -55,12 +55,12 @@ async fn flush(server: &KeptLink, status: &Status, size: u64) -> Duration {
     }
 }
 
-/// The bytes that scripts occupy, and a quarter of `maxmemory`. `None` without `maxmemory`.
+/// The bytes that scripts occupy, and a sixth of `maxmemory`. `None` without `maxmemory`.
 fn size_and_limit(info: &str) -> Option<(u64, u64)> {
     let bytes = |name| field(info, name)?.parse::<u64>().ok();
     let maxmemory = bytes("maxmemory").filter(|it| *it > 0)?;
     let (limit, cached) = (
-        (maxmemory / 4).max(LIMIT_MIN),
+        (maxmemory / 6).max(LIMIT_MIN),
         bytes("used_memory_scripts_eval")?,
     );
     // The Lua heap also holds the garbage of one large script, which is no reason to flush all others.

@@ -4,11 +4,12 @@
 //! address space, and would abort a server that only reserves a buffer.
 
 mod cgroup;
+mod pace;
 mod policy;
 
 use std::path::Path;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use std::{io, thread};
 
@@ -24,13 +25,38 @@ use crate::status::{Kind, Status};
 /// How often a container without a limit is checked for one. An in-place resize can add it.
 const UNLIMITED_PERIOD: Duration = Duration::from_secs(2);
 
+/// What the guard has measured and decided, for the tasks that send commands to the server.
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+pub(crate) struct Reading {
+    /// The limit in bytes, or 0.
+    pub(crate) limit: u64,
+    /// The used mebibytes, if that is near the limit. A change of it is a reason to look at the server.
+    used: u64,
+    pub(crate) has_fork: bool,
+    /// The end of the latest delay of writes, which may have passed. `None` while writes are not paced.
+    pub(crate) delayed_until: Option<Instant>,
+    /// Whether the limit is all but reached without a fork.
+    pub(crate) is_exhausted: bool,
+}
+
+/// What the server reports of work that takes memory for a time.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Activity {
+    /// Whether writes are paced without a fork too, so that a full sync or defragmentation can end.
+    pub(crate) needs_pacing: bool,
+    /// The share of its work that the fork has done.
+    pub(crate) fork_progress: f64,
+}
+
 #[derive(Debug)]
-pub(super) struct Memory {
+pub(crate) struct Memory {
     cgroup: Option<Cgroup>,
     /// The OOM kills that are accounted for.
     kills: AtomicU64,
     /// Whether socket buffers threaten to exhaust the limit.
     pub(super) socket_pressure: watch::Sender<bool>,
+    pub(crate) reading: watch::Sender<Reading>,
+    activity: Mutex<Activity>,
     status: Arc<Status>,
 }
 
@@ -59,10 +85,25 @@ impl Memory {
             cgroup: Cgroup::find(mount),
             kills: AtomicU64::new(0),
             socket_pressure: watch::Sender::new(false),
+            reading: watch::Sender::default(),
+            activity: Mutex::default(),
             status,
         };
         memory.has_new_kill();
         memory
+    }
+
+    /// Whether the agent has found its cgroup.
+    pub(crate) const fn is_measured(&self) -> bool {
+        self.cgroup.is_some()
+    }
+
+    pub(crate) fn set_activity(&self, activity: Activity) {
+        *self.activity() = activity;
+    }
+
+    fn activity(&self) -> MutexGuard<'_, Activity> {
+        self.activity.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Records an incident if the SIGKILL that `victim` just received came from the OOM killer.
@@ -107,39 +148,50 @@ impl Memory {
                 *pressure != earlier
             });
             let Some(usage) = usage else {
+                self.publish(Reading::default());
                 pause = UNLIMITED_PERIOD;
                 continue;
             };
-            pause = policy::pause(usage);
             let fork = family.as_ref().and_then(|it| it.fork.as_ref());
+            let pid = fork.map(|it| it.pid.as_raw_pid());
             let resident = family.as_ref().map_or(0, |it| it.resident_bytes);
-            match policy.decide(
-                start.elapsed(),
-                usage,
-                fork.map(|it| it.pid.as_raw_pid()),
-                resident,
-            ) {
-                Some(Action::StopFork) => {
-                    if let Some(fork) = fork.filter(|it| it.is_alive()) {
-                        // The server does not count SIGUSR1 as a failed save, so it keeps accepting writes.
-                        fork.signal(Signal::USR1);
-                        self.record(
-                            Kind::ForkStopped,
-                            "stopped a snapshot, AOF rewrite, full sync or other fork",
-                            usage,
-                        );
-                    }
+            let (now, activity) = (start.elapsed(), *self.activity());
+            let action = policy.decide(now, usage, pid, resident);
+            let delayed_until = policy.pace(now, usage, activity);
+            pause = policy.pause(usage);
+            self.publish(Reading {
+                limit: usage.limit,
+                used: if policy::is_near(usage) {
+                    usage.used >> 20
+                } else {
+                    0
+                },
+                has_fork: fork.is_some(),
+                delayed_until: delayed_until.map(|it| start + it),
+                is_exhausted: fork.is_none() && policy::is_exhausted(usage),
+            });
+            match (action, fork) {
+                (Some(Action::StopFork), Some(fork)) if fork.is_alive() => {
+                    // The server does not count SIGUSR1 as a failed save, so it keeps accepting writes.
+                    fork.signal(Signal::USR1);
+                    let action = "stopped a snapshot, AOF rewrite, full sync or other fork";
+                    self.record(Kind::ForkStopped, action, usage);
                 }
-                Some(Action::KillServer)
+                (Some(Action::KillServer), _)
                     if guard.may_kill.load(Ordering::SeqCst) && cgroup.is_limit_fatal() =>
                 {
                     guard.has_killed.store(true, Ordering::SeqCst);
                     server.signal_group(Signal::KILL);
                     self.record(Kind::OutOfMemory, "killed the server", usage);
                 }
-                Some(Action::KillServer) | None => {}
+                _ => {}
             }
         }
+    }
+
+    fn publish(&self, reading: Reading) {
+        self.reading
+            .send_if_modified(|it| std::mem::replace(it, reading) != reading);
     }
 
     fn record(&self, kind: Kind, action: &str, usage: Usage) {

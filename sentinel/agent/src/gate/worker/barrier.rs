@@ -4,7 +4,7 @@
 
 use std::convert::Infallible;
 use std::io;
-use std::net::{IpAddr, SocketAddr};
+use std::net::IpAddr;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -178,12 +178,7 @@ async fn converse_with_peer(shared: &Shared, host: IpAddr) -> Result<Infallible,
 /// Connects as the server itself would replicate: with its login, and with TLS if its links use that.
 async fn enter_peer(worker: &Worker, host: IpAddr) -> Result<(Id, Link), LinkError> {
     let tls = worker.tls.as_deref().filter(|tls| tls.is_required());
-    let tls = tls.zip(worker.settings.tls_port);
-    let port = tls.map_or_else(|| worker.settings.announced().port(), |(_, port)| port);
-    let mut link = Link::connect(&SocketAddr::new(host, port).to_string()).await?;
-    if let Some((tls, _)) = tls {
-        link = link.encrypt_to_server(tls, host).await?;
-    }
+    let mut link = Link::connect_to_peer(&worker.settings, tls, host).await?;
     let Login { user, password } = worker.orders.borrow().login.clone();
     match (user.as_str(), password.as_str()) {
         (_, "") => {}

@@ -1,9 +1,11 @@
-//! Decides what to give up as memory nears the limit: stalled clients, a fork, and last the server. Pure.
+//! Decides what to give up as memory nears the limit: the pace of writes, stalled clients, a fork, and last the server. Pure.
 
 use std::collections::VecDeque;
 use std::time::Duration;
 
+use super::Activity;
 use super::cgroup::Usage;
+use super::pace::{Pace, Sample};
 
 #[cfg(test)]
 mod tests;
@@ -36,11 +38,20 @@ struct Fork {
     is_stopped: bool,
 }
 
+/// The pacing of one fork, or of the time between two.
+#[derive(Debug)]
+struct Pacing {
+    fork: Option<i32>,
+    pace: Pace,
+    delayed_until: Duration,
+}
+
 #[derive(Debug, Default)]
 pub(super) struct Policy {
     /// The time and used bytes of the samples within [`WINDOW`], oldest first.
     recent: VecDeque<(Duration, u64)>,
     fork: Option<Fork>,
+    pacing: Option<Pacing>,
 }
 
 impl Policy {
@@ -105,15 +116,64 @@ impl Policy {
         let is_largest = resident > usage.anonymous / 2;
         (usage.free() < margin && usage.used > previous && is_largest).then_some(Action::KillServer)
     }
+
+    /// Follows [`Self::decide`]. Returns the end of the latest delay, or `None` if writes are not paced.
+    pub(super) fn pace(
+        &mut self,
+        now: Duration,
+        usage: Usage,
+        activity: Activity,
+    ) -> Option<Duration> {
+        let fork = self.fork.as_ref();
+        let pid = fork.map(|it| it.pid);
+        let is_needed = is_near(usage) && (fork.is_some() || activity.needs_pacing);
+        self.pacing.take_if(|it| !is_needed || it.fork != pid);
+        if !is_needed {
+            return None;
+        }
+        let sample = Sample {
+            at: now,
+            used: usage.used,
+            progress: fork.map_or(0.0, |_| activity.fork_progress),
+        };
+        let pacing = self.pacing.get_or_insert_with(|| {
+            let used = fork.map_or(usage.used, |it| it.baseline);
+            let stop = fork.map_or_else(
+                || exhausted(usage.limit),
+                |_| fork_threshold(used, usage.limit),
+            );
+            Pacing {
+                fork: pid,
+                pace: Pace::new(Sample { used, ..sample }, stop, usage.limit),
+                delayed_until: Duration::ZERO,
+            }
+        });
+        if let Some(delay) = pacing.pace.delay(sample) {
+            pacing.delayed_until = now + delay;
+        }
+        Some(pacing.delayed_until)
+    }
+
+    /// The time until the next sample: too short to use up the free memory, or what pacing has handed out of it.
+    pub(super) fn pause(&self, usage: Usage) -> Duration {
+        let allowance = self.pacing.as_ref().map(|it| it.pace.allowance(usage.used));
+        let free = usage.free().min(allowance.unwrap_or(u64::MAX));
+        Duration::from_millis((free / BYTES_PER_MILLISECOND).clamp(1, 100))
+    }
 }
 
-/// The time until the next sample: too short to use up the free memory.
-pub(super) fn pause(usage: Usage) -> Duration {
-    Duration::from_millis((usage.free() / BYTES_PER_MILLISECOND).clamp(1, 100))
+/// Whether the guard may have to act. Pacing begins at three quarters of the limit at the earliest.
+pub(super) fn is_near(usage: Usage) -> bool {
+    let margins = 2 * fork_margin(usage.limit) + kill_margin_max(usage.limit);
+    usage.free() < margins.max(usage.limit / 3)
 }
 
-fn is_near(usage: Usage) -> bool {
-    usage.free() < 2 * fork_margin(usage.limit) + kill_margin_max(usage.limit)
+pub(super) fn is_exhausted(usage: Usage) -> bool {
+    usage.used > exhausted(usage.limit)
+}
+
+fn exhausted(limit: u64) -> u64 {
+    fork_threshold(0, limit)
 }
 
 /// Pressure begins when sockets hold more than is free, in the last quarter of the limit. It ends well short of that.

@@ -263,9 +263,9 @@ fn the_agents_connections_are_exempt_from_client_eviction() {
 }
 
 #[test]
-fn the_script_cache_is_flushed_only_when_it_takes_a_quarter_of_maxmemory() {
+fn the_script_cache_is_flushed_only_when_it_takes_a_sixth_of_maxmemory() {
     let agent = Pod {
-        lines: "maxmemory 32mb\n",
+        lines: "maxmemory 48mb\n",
         ..Pod::named("scripts")
     }
     .start();

@@ -135,7 +135,7 @@ fn the_guard_works_harder_near_the_limit() {
     for (used, milliseconds, near) in [(16, 60, false), (216, 10, true), (300, 1, true)] {
         let usage = usage(used, 0);
         assert_eq!(
-            (pause(usage).as_millis(), is_near(usage)),
+            (Policy::default().pause(usage).as_millis(), is_near(usage)),
             (milliseconds, near)
         );
     }
@@ -156,5 +156,34 @@ fn the_processes_of_an_idle_server_are_not_listed() {
         let mut policy = Policy::default();
         policy.decide(Duration::ZERO, usage(220, 0), fork, 0);
         assert_eq!(policy.needs_processes(usage(used, 0)), expected);
+    }
+}
+
+#[test]
+fn writes_are_paced_only_while_work_takes_memory_near_the_limit() {
+    for (name, used, fork, needs_pacing, expected) in [
+        ("a fork", [200, 220], Some(7), false, Some(true)),
+        (
+            "a fork with few writes",
+            [200, 202],
+            Some(7),
+            false,
+            Some(false),
+        ),
+        ("a fork with room", [100, 160], Some(7), false, None),
+        ("a full sync", [200, 220], None, true, Some(true)),
+        ("growing data", [200, 220], None, false, None),
+    ] {
+        let activity = Activity {
+            needs_pacing,
+            ..Activity::default()
+        };
+        let (mut policy, mut now, mut delayed_until) = (Policy::default(), Duration::ZERO, None);
+        for used in used {
+            now += Duration::from_millis(10);
+            policy.decide(now, usage(used, 0), fork, 0);
+            delayed_until = policy.pace(now, usage(used, 0), activity);
+        }
+        assert_eq!(delayed_until.map(|it| it > now), expected, "{name}");
     }
 }

@@ -1,0 +1,201 @@
+//! Relieves a server that nears its memory limit, by commands: delays writes, disconnects a lagging replica, and reduces
+//! fragmentation. The guard in the supervisor measures the container, and has the last resorts.
+
+mod fragmentation;
+mod pauses;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::{sleep, timeout};
+use tracing::debug;
+
+use self::fragmentation::Fragmentation;
+pub(super) use self::pauses::Pauses;
+use crate::link::{field, kept::KeptLink};
+use crate::status::{Kind, Status};
+use crate::supervisor::{Activity, Reading, Supervisor};
+
+/// The shortest and the longest interval between two looks at the server.
+const PERIOD: Duration = Duration::from_millis(50);
+const IDLE_PERIOD: Duration = Duration::from_secs(1);
+/// A replica that has been silent for longer, in seconds, is not worth a delay of writes.
+const LAG_MAX: u64 = 3;
+/// A replica that is less far behind, in bytes, has caught up.
+const CAUGHT_UP: u64 = 1 << 20;
+const INFO: [&str; 5] = ["INFO", "server", "memory", "persistence", "replication"];
+
+/// A reply to [`INFO`].
+#[derive(Clone, Copy, Debug)]
+struct Info<'a>(&'a str);
+
+impl Info<'_> {
+    fn number(self, name: &str) -> u64 {
+        field(self.0, name)
+            .and_then(|it| it.parse().ok())
+            .unwrap_or(0)
+    }
+
+    /// What counts against `maxmemory`.
+    fn counted(self) -> u64 {
+        self.number("used_memory")
+            .saturating_sub(self.number("mem_not_counted_for_evict"))
+    }
+
+    /// The replicas' buffers, as far as they exceed the backlog.
+    fn replica_buffers(self) -> u64 {
+        self.number("mem_clients_slaves")
+    }
+
+    /// Whether the master buffers writes for a replica in a full sync. That lasts until the replica has caught up.
+    fn is_syncing(self, was_syncing: bool) -> bool {
+        let replicas = || {
+            let lines = self.0.lines().filter(|it| it.starts_with("slave"));
+            lines.filter_map(|line| {
+                let number = |name| line.split(',').find_map(|it| it.strip_prefix(name));
+                let number = |name| number(name)?.trim().parse::<u64>().ok();
+                number("offset=").zip(number("lag="))
+            })
+        };
+        let is_behind = was_syncing && self.replica_buffers() > CAUGHT_UP;
+        replicas().all(|(_, lag)| lag <= LAG_MAX)
+            && replicas().any(|(offset, _)| offset == 0 || is_behind)
+    }
+}
+
+#[derive(Debug)]
+pub(super) struct Relief {
+    pub(super) server: Arc<KeptLink>,
+    pub(super) supervisor: Arc<Supervisor>,
+    pub(super) status: Arc<Status>,
+}
+
+impl Relief {
+    pub(super) async fn run(&self) -> ! {
+        let memory = &self.supervisor.memory;
+        let mut readings = memory.reading.subscribe();
+        let (mut fragmentation, mut is_syncing) = (Fragmentation::default(), false);
+        let mut prepared = None;
+        loop {
+            let reply = self.server.order(&INFO).await.ok();
+            let text = reply.as_ref().and_then(|it| it.as_text());
+            let Some(info) = text.and_then(|it| str::from_utf8(it).ok()).map(Info) else {
+                sleep(2 * PERIOD).await;
+                continue;
+            };
+            let reading = *readings.borrow_and_update();
+            let can_pace = memory.is_measured() && !pauses::hangs_clients(info.0);
+            let gauges = &self.status.memory;
+            gauges.set(info.counted(), info.number("maxmemory"), reading.limit);
+            gauges.set_can_pace(can_pace);
+            let run_id = field(info.0, "run_id").map(str::to_owned);
+            if reading.limit > 0 && prepared != run_id && self.prepare(info, reading).await {
+                prepared = run_id;
+            }
+            is_syncing = info.is_syncing(is_syncing);
+            let is_fragmented = fragmentation.relieve(self, info, reading.limit).await;
+            let percent = field(info.0, "current_fork_perc").and_then(|it| it.parse().ok());
+            memory.set_activity(Activity {
+                needs_pacing: is_syncing || is_fragmented,
+                fork_progress: percent.unwrap_or(0.0) / 100.0,
+            });
+            if reading.is_exhausted && info.replica_buffers() > reading.limit / 64 {
+                self.disconnect_replica(info.replica_buffers()).await;
+            }
+            sleep(PERIOD).await;
+            if !(reading.has_fork || is_syncing) {
+                drop(timeout(IDLE_PERIOD, readings.changed()).await);
+            }
+        }
+    }
+
+    /// Keeps a replica from holding more than one copy of the data in a full sync, unless there is room for two. Returns
+    /// whether that was needed.
+    async fn prepare(&self, info: Info<'_>, reading: Reading) -> bool {
+        let is_needed = info.number("maxmemory") > reading.limit / 2;
+        if is_needed {
+            self.set_default("replica-lazy-flush", "no").await;
+            // Since Redis 8, a replica buffers the writes that arrive while it loads. Beyond this size the master does.
+            let buffer = (reading.limit / 64).to_string();
+            self.set_default("replica-full-sync-buffer-limit", &buffer)
+                .await;
+        }
+        is_needed
+    }
+
+    /// Sets a directive, unless the server's configuration has it. Returns whether the server accepted it.
+    async fn set_default(&self, name: &str, value: &str) -> bool {
+        let is_configured = matches!(self.supervisor.directive(name), Ok(Some(_)));
+        !is_configured && self.set(name, value).await
+    }
+
+    async fn set(&self, name: &str, value: &str) -> bool {
+        let reply = self.server.order(&["CONFIG", "SET", name, value]).await;
+        reply
+            .inspect_err(|error| debug!(name, %error, "cannot set a directive"))
+            .is_ok()
+    }
+
+    /// Disconnects the replica that is furthest behind, before its `buffer` gets the master killed.
+    async fn disconnect_replica(&self, buffer: u64) -> Option<()> {
+        let request = ["CLIENT", "LIST", "TYPE", "replica"];
+        let reply = self.server.order(&request).await.ok()?;
+        let id = furthest_behind(str::from_utf8(reply.as_text()?).ok()?)?;
+        let request = ["CLIENT", "KILL", "ID", id];
+        self.server.order(&request).await.ok()?;
+        let detail = format!(
+            "disconnected a replica whose {} MiB of pending writes would have exceeded the memory limit",
+            buffer >> 20
+        );
+        self.status.record(Kind::OutputBufferOverrun, detail);
+        self.purge().await;
+        Some(())
+    }
+
+    /// Returns the allocator's unused pages to the kernel, which otherwise takes ten seconds.
+    async fn purge(&self) {
+        if let Err(error) = self.server.order(&["MEMORY", "PURGE"]).await {
+            debug!(%error, "cannot purge the server's memory");
+        }
+    }
+}
+
+/// The ID of the client with the largest output buffer in a `CLIENT LIST`.
+fn furthest_behind(clients: &str) -> Option<&str> {
+    fn value<'a>(line: &'a str, name: &str) -> Option<&'a str> {
+        line.split(' ').find_map(|it| it.strip_prefix(name))
+    }
+    let size = |line: &&str| value(line, "omem=")?.parse::<u64>().ok();
+    value(clients.lines().max_by_key(size)?, "id=")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_full_sync_lasts_until_a_responsive_replica_has_caught_up() {
+        let in_sync = "slave0:ip=a,port=1,state=online,offset=9,lag=0\r\n";
+        for (other, buffers, begins, continues) in [
+            ("wait_bgsave,offset=0,lag=0", 0, true, true),
+            ("online,offset=0,lag=1", 9 << 20, true, true),
+            ("online,offset=5,lag=1", 9 << 20, false, true),
+            ("online,offset=9,lag=0", 0, false, false),
+            ("online,offset=0,lag=8", 9 << 20, false, false),
+            ("online,offset=5,lag=8", 9 << 20, false, false),
+        ] {
+            let text = format!(
+                "mem_clients_slaves:{buffers}\r\nslave_priority:100\r\n{in_sync}slave1:ip=b,port=1,state={other}\r\n"
+            );
+            let found = [false, true].map(|was| Info(&text).is_syncing(was));
+            assert_eq!(found, [begins, continues], "{other}");
+        }
+    }
+
+    #[test]
+    fn the_replica_with_the_largest_buffer_is_furthest_behind() {
+        let clients = "id=4 omem=900 tot-mem=9999\nid=7 omem=12000 tot-mem=1\nid=9 omem=0\n";
+        assert_eq!(furthest_behind(clients), Some("7"));
+        assert_eq!(furthest_behind(""), None);
+    }
+}

@@ -1,0 +1,162 @@
+//! Delays writes for as long as the guard asks, by short pauses of the master.
+//!
+//! A pause only expires. `CLIENT UNPAUSE` would also end the pause of a switchover or a fence, and lose acknowledged writes.
+//!
+//! A replica pauses its master too. Its own pause would turn copied pages into unapplied writes, which take memory as well and
+//! are lost if the master dies. Only a server that replicates from outside the group pauses itself.
+
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep, sleep_until, timeout};
+use tracing::debug;
+
+use crate::dukes::Dukes;
+use crate::link::kept::{KeptLink, PATIENCE};
+use crate::link::{Link, LinkError, field};
+use crate::monitor::Monitor;
+use crate::settings::Settings;
+use crate::status::Status;
+use crate::supervisor::{Memory, Reading};
+
+/// The longest single pause. A longer delay renews it, so that writes resume soon after the fork or the agent ends.
+const PAUSE_MAX: Duration = Duration::from_millis(30);
+const RENEWAL: Duration = Duration::from_millis(10);
+const RETRY: Duration = Duration::from_millis(100);
+/// The first release of each affected Valkey series that resumes a pipelining client after a pause.
+const VALKEY_FIXES: [(&str, u32); 2] = [("9.0.", 6), ("9.1.", 2)];
+
+#[derive(Debug)]
+pub(in crate::run) struct Pauses {
+    pub(in crate::run) settings: Settings,
+    pub(in crate::run) server: Arc<KeptLink>,
+    pub(in crate::run) dukes: Dukes,
+    pub(in crate::run) monitor: Arc<Monitor>,
+    pub(in crate::run) status: Arc<Status>,
+}
+
+/// The server at which writes enter the group.
+enum Master<'a> {
+    Own(&'a KeptLink),
+    Other(Link),
+}
+
+impl Master<'_> {
+    async fn order(&mut self, words: &[&str]) -> Result<String, LinkError> {
+        let reply = match self {
+            Self::Own(link) => link.order(words).await?,
+            Self::Other(link) => patiently(link.order(words)).await?,
+        };
+        let text = reply.as_text().map(|it| String::from_utf8_lossy(it));
+        Ok(text.unwrap_or_default().into_owned())
+    }
+
+    /// The server keeps the later end if it is paused already.
+    async fn pause(&mut self, time: Duration) -> Result<(), LinkError> {
+        let milliseconds = time.as_micros().div_ceil(1000).to_string();
+        let request = ["CLIENT", "PAUSE", &milliseconds, "WRITE"];
+        self.order(&request).await.map(drop)
+    }
+}
+
+impl Pauses {
+    pub(in crate::run) async fn run(&self, memory: &Memory) -> ! {
+        let mut readings = memory.reading.subscribe();
+        loop {
+            drop(readings.wait_for(|it| it.delayed_until.is_some()).await);
+            let role = self.monitor.knowledge().is_master();
+            tokio::select! {
+                () = self.monitor.wait_until(|it| it.is_master() != role) => {}
+                result = Box::pin(self.delay_writes(memory)) => if let Err(error) = result {
+                    debug!(%error, "cannot delay writes");
+                    sleep(RETRY).await;
+                }
+            }
+        }
+    }
+
+    /// Carries out the guard's delays until pacing ends.
+    async fn delay_writes(&self, memory: &Memory) -> Result<(), LinkError> {
+        let mut master = self.master().await?;
+        let may_pause = !hangs_clients(&master.order(&["INFO", "server"]).await?);
+        let mut readings = memory.reading.subscribe();
+        let left = |reading: &Reading| {
+            let end = Instant::from_std(reading.delayed_until.filter(|_| may_pause)?);
+            end.checked_duration_since(Instant::now())
+        };
+        loop {
+            let is_due = |it: &Reading| it.delayed_until.is_none() || left(it).is_some();
+            let due = readings.wait_for(is_due).await.map(|it| *it);
+            let Some(due) = due.ok().filter(|it| it.delayed_until.is_some()) else {
+                return Ok(());
+            };
+            // A later delay does not extend this one, so that waiting writes run between the two.
+            let remaining = || left(&due).min(left(&memory.reading.borrow()));
+            let mut end = Instant::now();
+            while let Some(time) = remaining() {
+                let began = Instant::now();
+                master.pause(time.min(PAUSE_MAX)).await?;
+                end = Instant::now() + time.min(PAUSE_MAX);
+                sleep(if time > PAUSE_MAX { RENEWAL } else { time }).await;
+                self.status.memory.add_delay(began.elapsed());
+            }
+            sleep_until(end).await;
+            // The server would otherwise notice the end at its next timer, up to 100 ms later.
+            master.pause(Duration::ZERO).await?;
+        }
+    }
+
+    async fn master(&self) -> Result<Master<'_>, LinkError> {
+        let mut own = Master::Own(&self.server);
+        let info = own.order(&["INFO", "replication"]).await?;
+        if field(&info, "role") == Some("master") {
+            return Ok(own);
+        }
+        let host = field(&info, "master_host").and_then(|it| it.parse().ok());
+        let host = host.filter(|_| field(&info, "master_link_status") == Some("up"));
+        let (host, tls) = (host.ok_or(LinkError::Closed)?, self.dukes.required_tls());
+        let entered = patiently(async {
+            let link = Link::connect_to_peer(&self.settings, tls, host).await?;
+            link.log_in(&self.settings.users).await
+        });
+        match entered.await {
+            Ok(link) => Ok(Master::Other(link)),
+            // A mover does not know the agent.
+            Err(error @ LinkError::Refused(_)) if !error.is_full() => Ok(own),
+            Err(error) => Err(error),
+        }
+    }
+}
+
+async fn patiently<T>(work: impl Future<Output = Result<T, LinkError>>) -> Result<T, LinkError> {
+    timeout(PATIENCE, work).await.map_err(io::Error::from)?
+}
+
+/// Whether the server of this `INFO` can leave a pipelining client without a reply after a pause.
+pub(super) fn hangs_clients(info: &str) -> bool {
+    let version = field(info, "valkey_version").unwrap_or_default();
+    VALKEY_FIXES.into_iter().any(|(series, fixed)| {
+        let patch = version.strip_prefix(series);
+        patch.is_some_and(|it| it.parse().is_ok_and(|patch: u32| patch < fixed))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_affected_valkey_releases_hang_clients() {
+        for (line, expected) in [
+            ("redis_version:9.1.0", false),
+            ("valkey_version:8.1.4", false),
+            ("valkey_version:9.0.5", true),
+            ("valkey_version:9.0.6", false),
+            ("valkey_version:9.1.0", true),
+            ("valkey_version:9.1.10", false),
+        ] {
+            assert_eq!(hangs_clients(&format!("{line}\r\n")), expected, "{line}");
+        }
+    }
+}

@@ -1,0 +1,67 @@
+//! How full the server is, and for how long the agent has delayed writes.
+
+use std::sync::atomic::AtomicU64;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use prometheus_client::metrics::{counter::Counter, gauge::Gauge};
+use prometheus_client::registry::Registry;
+use serde_json::{Value, json};
+
+#[derive(Debug, Default)]
+pub(crate) struct MemoryStatus {
+    used: Gauge,
+    max_memory: Gauge,
+    limit: Gauge,
+    delayed: Counter<f64, AtomicU64>,
+    /// `None` until the server has reported its version.
+    can_pace: Mutex<Option<bool>>,
+}
+
+impl MemoryStatus {
+    pub(crate) fn register(&self, to: &mut Registry) {
+        to.register(
+            "memory_used_bytes",
+            "The server's memory that counts against maxmemory",
+            self.used.clone(),
+        );
+        to.register(
+            "maxmemory_bytes",
+            "The server's maxmemory, or 0 if it has none",
+            self.max_memory.clone(),
+        );
+        to.register(
+            "memory_limit_bytes",
+            "The container's memory limit, or 0 if it has none",
+            self.limit.clone(),
+        );
+        to.register(
+            "writes_delayed_seconds",
+            "Time for which the agent delayed the master's writes to keep this server within its memory limit",
+            self.delayed.clone(),
+        );
+    }
+
+    pub(crate) fn set(&self, used: u64, max_memory: u64, limit: u64) {
+        self.used.set(used.cast_signed());
+        self.max_memory.set(max_memory.cast_signed());
+        self.limit.set(limit.cast_signed());
+    }
+
+    pub(crate) fn set_can_pace(&self, can_pace: bool) {
+        *self.can_pace() = Some(can_pace);
+    }
+
+    pub(crate) fn add_delay(&self, time: Duration) {
+        self.delayed.inc_by(time.as_secs_f64());
+    }
+
+    /// The field `pacing` of `/status`.
+    pub(super) fn pacing(&self) -> Value {
+        json!({ "possible": *self.can_pace(), "delayedSeconds": self.delayed.get() })
+    }
+
+    fn can_pace(&self) -> MutexGuard<'_, Option<bool>> {
+        self.can_pace.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

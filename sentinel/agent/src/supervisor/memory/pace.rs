@@ -1,0 +1,113 @@
+//! Decides for how long writes wait while a fork or a full sync uses up the free memory. Pure.
+//!
+//! The free memory is handed out at the rate at which it lasts until the work is expected to end. Whenever the container uses
+//! more than was handed out, writes wait until that has caught up.
+
+#![expect(
+    clippy::cast_precision_loss,
+    reason = "sizes in memory are far below 2^52 bytes"
+)]
+
+use std::time::Duration;
+
+#[cfg(test)]
+mod tests;
+
+const MIB: f64 = 1_048_576.0;
+/// A container that uses less of its limit is never delayed.
+const UNPACED_SHARE: f64 = 0.75;
+/// The share of the free memory that is handed out at once.
+const FIRST_SHARE: f64 = 0.2;
+/// The assumed speed of work that has reported no progress, in used bytes per second.
+const ASSUMED_SPEED: f64 = 160.0 * MIB;
+/// The lowest rate, in bytes per second. Work that stalls therefore reaches the limit, and is stopped there.
+const RATE_MIN: f64 = MIB;
+/// The longest delay while all of the free memory is left, in seconds. It grows as that shrinks.
+const DELAY_FIRST: f64 = 0.04;
+/// The longest delay, in seconds. It is below the default timeouts of client libraries.
+const DELAY_MAX: f64 = 1.0;
+
+/// One measurement of the container. Sizes are in bytes.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Sample {
+    pub(super) at: Duration,
+    pub(super) used: u64,
+    /// The share of the work that is done, as the server last reported it.
+    pub(super) progress: f64,
+}
+
+/// The pace of writes during one piece of work. Sizes are in bytes, and times in seconds.
+#[derive(Debug)]
+pub(super) struct Pace {
+    /// The use at which all free memory is handed out.
+    ceiling: f64,
+    /// The use that is allowed now.
+    line: f64,
+    /// The free memory at the beginning.
+    room: f64,
+    began: f64,
+    sampled: f64,
+    expected_end: f64,
+    /// The first and the latest progress.
+    progress: (f64, f64),
+    delayed_until: f64,
+}
+
+impl Pace {
+    /// For work that began at the `first` sample, and has to end below `stop`.
+    pub(super) fn new(first: Sample, stop: u64, limit: u64) -> Self {
+        let (began, used, limit) = (first.at.as_secs_f64(), first.used as f64, limit as f64);
+        let ceiling = stop as f64 - limit / 100.0;
+        let line = (used + (ceiling - used).max(0.0) * FIRST_SHARE).max(limit * UNPACED_SHARE);
+        Self {
+            ceiling,
+            line,
+            room: (ceiling - line).max(MIB),
+            began,
+            sampled: began,
+            expected_end: began + used / ASSUMED_SPEED,
+            progress: (first.progress, first.progress),
+            delayed_until: began,
+        }
+    }
+
+    /// Takes a sample. Returns a delay if one has to begin now.
+    pub(super) fn delay(&mut self, sample: Sample) -> Option<Duration> {
+        let (now, used) = (sample.at.as_secs_f64(), sample.used as f64);
+        if sample.progress < self.progress.1 {
+            // The earlier reports were of the previous fork.
+            self.progress = (0.0, 0.0);
+        }
+        let (first, latest) = self.progress;
+        let elapsed = now - self.began;
+        if sample.progress > latest {
+            self.progress.1 = sample.progress;
+            self.expected_end = now + elapsed * (1.0 - sample.progress) / (sample.progress - first);
+        }
+        // Work can take longer than expected, so some memory is always kept back.
+        let horizon = (self.expected_end - now).max(0.0) + elapsed / 2.0;
+        let left = (self.ceiling - self.line).max(0.0);
+        let rate = (left / horizon.max(DELAY_FIRST)).max(RATE_MIN);
+        self.line += rate * (now - self.sampled);
+        self.sampled = now;
+        if now < self.delayed_until || used <= self.line {
+            return None;
+        }
+        let longest = (DELAY_FIRST * (self.room / left.max(1.0)).powi(2)).min(DELAY_MAX);
+        let delay = ((used - self.line) / rate).min(longest);
+        // What this delay does not make up for is taken from the free memory, and lowers the rate.
+        self.line = used - rate * delay;
+        self.delayed_until = now + delay;
+        Some(Duration::from_secs_f64(delay))
+    }
+
+    /// The bytes that may be used before the next delay.
+    #[expect(
+        clippy::cast_possible_truncation,
+        clippy::cast_sign_loss,
+        reason = "the conversion saturates"
+    )]
+    pub(super) fn allowance(&self, used: u64) -> u64 {
+        (self.line as u64).saturating_sub(used)
+    }
+}

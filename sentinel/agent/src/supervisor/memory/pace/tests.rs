@@ -1,0 +1,89 @@
+//! A model of a fork under overwrites, sampled once a millisecond.
+
+use super::*;
+
+const LIMIT: u64 = 512 << 20;
+const STOP: u64 = LIMIT / 20 * 19;
+
+#[derive(Debug, Default)]
+struct Outcome {
+    /// When the use reached the point at which the guard stops the fork, in milliseconds.
+    stopped: Option<u32>,
+    delayed: Duration,
+    longest: Duration,
+}
+
+/// A fork that takes `length` milliseconds in a container that uses `base` MiB. Writes copy `demand` KiB a millisecond.
+fn fork(base: u64, length: u32, demand: u64) -> Outcome {
+    let sample = |millisecond: u32, used| Sample {
+        at: Duration::from_millis(millisecond.into()),
+        used,
+        // A fork reports once a second.
+        progress: f64::from(millisecond / 1000 * 1000) / f64::from(length),
+    };
+    let (mut used, mut outcome, mut resumes) = (base << 20, Outcome::default(), Duration::ZERO);
+    let mut pace = Pace::new(sample(0, used), STOP, LIMIT);
+    for millisecond in 1..length {
+        let at = Duration::from_millis(millisecond.into());
+        if at >= resumes {
+            used = (used + (demand << 10)).min(base << 21);
+        }
+        if used > STOP {
+            outcome.stopped = Some(millisecond);
+            break;
+        }
+        if let Some(delay) = pace.delay(sample(millisecond, used)) {
+            resumes = at + delay;
+            outcome.delayed += delay;
+            outcome.longest = outcome.longest.max(delay);
+        }
+    }
+    outcome
+}
+
+#[test]
+fn a_fork_of_a_full_server_ends_below_the_limit_at_any_write_rate() {
+    for length in [500, 3000, 10_000, 20_000] {
+        for demand in [40, 400, 2000] {
+            let outcome = fork(420, length, demand);
+            assert_eq!(outcome.stopped, None, "{length} ms, {demand} KiB/ms");
+        }
+    }
+}
+
+#[test]
+fn ordinary_load_is_delayed_only_briefly() {
+    let outcome = fork(420, 3000, 100);
+    assert!(!outcome.delayed.is_zero());
+    assert!(outcome.longest <= Duration::from_millis(50), "{outcome:?}");
+}
+
+#[test]
+fn a_server_with_room_or_few_writes_is_not_delayed() {
+    for (base, demand) in [(190, 4000), (300, 25), (420, 5)] {
+        let outcome = fork(base, 3000, demand);
+        assert_eq!(outcome.delayed, Duration::ZERO, "{base} MiB");
+    }
+}
+
+#[test]
+fn a_stalled_fork_reaches_the_limit_and_no_delay_exceeds_a_second() {
+    for demand in [40, 4000] {
+        let outcome = fork(420, u32::MAX, demand);
+        assert!(outcome.stopped.is_some_and(|it| it < 80_000), "{outcome:?}");
+        assert!(outcome.longest <= Duration::from_secs(1), "{outcome:?}");
+    }
+}
+
+#[test]
+fn a_container_that_is_full_already_still_takes_writes() {
+    let sample = |second, used| Sample {
+        at: Duration::from_secs(second),
+        used,
+        progress: 0.0,
+    };
+    let mut pace = Pace::new(sample(0, LIMIT), STOP, LIMIT);
+    assert_eq!(pace.delay(sample(1, LIMIT + (1 << 19))), None);
+    let delay = pace.delay(sample(1, LIMIT + (9 << 20)));
+    assert_eq!(delay, Some(Duration::from_secs(1)));
+}
