@@ -53,6 +53,14 @@ pub(crate) enum Incident {
 pub(crate) struct Page {
     incidents: Vec<Entry>,
     disk: Option<Disk>,
+    pacing: Option<Pacing>,
+}
+
+/// Whether the agent can delay writes while a fork runs short of memory.
+#[derive(Clone, Copy, Debug, Deserialize)]
+struct Pacing {
+    /// `None` until the agent knows the server's version.
+    possible: Option<bool>,
 }
 
 /// The file system of the data directory.
@@ -109,7 +117,13 @@ impl Incidents {
 
     fn is_due(&self, pod: &DataPod, observed: &Observation) -> bool {
         let is_ready = observed.status.phase == Some(Phase::Ready);
-        let pause = if is_ready { AT_REST } else { IN_TROUBLE };
+        let answer = self.0.get(&pod.facts.uid).and_then(|it| it.answer.as_ref());
+        let is_starting = answer.is_some() && self.paces(pod).is_none();
+        let pause = if is_ready && !is_starting {
+            AT_REST
+        } else {
+            IN_TROUBLE
+        };
         pod.answer.given().is_some_and(|report| {
             self.0.get(&pod.facts.uid).is_none_or(|known| {
                 known.run_id.as_ref() != Some(&report.run_id)
@@ -132,6 +146,12 @@ impl Incidents {
     /// The space in a pod's data directory, as its agent last reported it.
     pub(crate) fn disk(&self, pod: &DataPod) -> Option<Disk> {
         self.0.get(&pod.facts.uid)?.answer.as_ref()?.1.disk
+    }
+
+    /// Whether a pod's agent paces writes, if that is known.
+    pub(crate) fn paces(&self, pod: &DataPod) -> Option<bool> {
+        let (_, page) = self.0.get(&pod.facts.uid)?.answer.as_ref()?;
+        page.pacing.map_or(Some(false), |it| it.possible)
     }
 
     /// The latest incident of these kinds in a pod, with the agent's description, unless it is older than `max_age`.

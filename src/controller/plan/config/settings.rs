@@ -14,7 +14,10 @@ use crate::{
     controller::{
         observe::DataPod,
         plan::{
-            input::view::GroupView,
+            input::{
+                sizing::{MAX_MEMORY, is_lowered_by_agent},
+                view::GroupView,
+            },
             step::{Action, DukeCommand, ServerCommand, Step},
         },
         state::{Attempt, Outcomes, Setting},
@@ -51,9 +54,7 @@ pub fn settle(now: &GroupView<'_>, outcomes: &Outcomes) -> Settings {
                 // What is usual wherever there is such a setting, and this server has none.
                 continue;
             }
-            if tried.is_some()
-                || reported.is_some_and(|reported| is_same(directive, value, reported))
-            {
+            if tried.is_some() || reported.is_some_and(|it| is_applied(directive, value, it)) {
                 continue;
             }
             settings.differs = true;
@@ -68,6 +69,12 @@ pub fn settle(now: &GroupView<'_>, outcomes: &Outcomes) -> Settings {
     desired.extend(witnesses.map(|count| (WITNESSES.to_owned(), count.to_string())));
     settings.steps.extend(tell_dukes(now, &desired));
     settings
+}
+
+/// Whether a server that `reported` a value needs no request for the `desired` one.
+fn is_applied(directive: &str, desired: &str, reported: &str) -> bool {
+    is_same(directive, desired, reported)
+        || (directive == MAX_MEMORY && is_lowered_by_agent(desired, reported))
 }
 
 /// The last attempt to set a directive on this server process.

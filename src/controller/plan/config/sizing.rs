@@ -13,7 +13,7 @@ use self::{
 };
 use super::{config_file, settings, synchronous};
 use crate::{
-    api::{ConditionType, MemoryStatus, Reason, directive::is_same, gate::Limits},
+    api::{ConditionType, MemoryStatus, Reason, directive::is_same, gate::Limits, image},
     controller::{
         observe::{DataPod, incident::Incident},
         plan::{
@@ -37,6 +37,8 @@ mod clients;
 /// Marks the configuration of a group whose memory the operator sizes. A group that ran under a limit without this line may
 /// hold more than the derived `maxmemory`, and is left alone until its spec has the `memory` section.
 const MANAGED: &str = "# The operator sizes this group's memory.\n";
+/// Marks the configuration of a group whose agents pace writes. It stands while an agent has yet to report.
+const PACED: &str = "# The agents pace this group's writes.\n";
 /// The replication backlog that lets an archiver restart without a gap, in bytes.
 const ARCHIVE_BACKLOG: u64 = 64 << 20;
 /// How long after an overrun the replicas' buffer gets all that the budget allows.
@@ -46,6 +48,7 @@ const OVERRUN: Duration = Duration::from_mins(2);
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(crate) struct Sizing {
     is_managed: bool,
+    is_paced: bool,
     max_memory: Option<u64>,
     backlog: Option<u64>,
     replica_buffer: Option<u64>,
@@ -90,23 +93,20 @@ impl Sizing {
         } else {
             limit
         };
-        let gate = synchronous::limits(now).filter(|_| now.is_synchronous());
-        let backup = now.desired.backup.as_ref();
-        let budget = Budget {
-            limit: limit
-                .map(|limit| request.usable(limit) - gate.map_or(0, Limits::bytes).min(limit / 8)),
-            max_memory: max_memory.or_else(|| Some(usage?.max_memory).filter(|it| *it > 0)),
-            dataset: usage.map_or(0, |usage| usage.dataset),
-            write_rate: state.replication.write_rate(),
-            is_archived: backup.is_some_and(|it| it.interval_seconds.is_some()),
-        };
         let before = now.observed.status.memory.unwrap_or_default();
+        let budget = Budget {
+            write_rate: state.replication.write_rate(),
+            ..budget(now, request, limit, max_memory)
+        };
         let floor = if budget.is_archived {
             ARCHIVE_BACKLOG
         } else {
             0
         };
-        let backlog = budget.backlog(positive(before.backlog_bytes).max(floor));
+        let backlog = positive(before.backlog_bytes);
+        let backlog = budget
+            .backlog(backlog.max(floor))
+            .min(budget.backlog_room(backlog));
         let buffer = positive(before.replica_buffer_bytes);
         let buffer = budget.replica_buffer(buffer, has_overrun(now, state, observations));
         // An upgrade must not break syncs that worked with the default.
@@ -118,6 +118,7 @@ impl Sizing {
         let is_unlimited = master(now).is_some() && pod_limits(now).next().is_none();
         Self {
             is_managed,
+            is_paced: request.is_paced,
             clients: ClientLimits::of(now, request, budget.limit, is_unlimited),
             max_memory,
             backlog: (is_managed && request.leaves(BACKLOG)).then_some(backlog),
@@ -131,6 +132,9 @@ impl Sizing {
     /// The requirements with the derived `maxmemory`, and without the defaults that [`Self::steps`] replaces.
     pub(crate) fn applied_to(&self, mut desired: Requirements) -> Requirements {
         self.clients.apply(&mut desired);
+        if self.is_paced {
+            desired.config.file.text.push_str(PACED);
+        }
         if self.is_managed {
             for (name, value) in desired.config.sizing.iter().flat_map(|it| &it.fast_sync) {
                 desired.config.file.text.extend([*name, " ", *value, "\n"]);
@@ -199,6 +203,50 @@ impl Sizing {
     /// Whether the group has a memory limit, and its spec has yet to opt in to limits on clients.
     pub(crate) fn lacks_client_limits(&self) -> bool {
         self.clients.is_missing
+    }
+}
+
+/// Notes in the request whether the agents pace writes, and whether they have a gate.
+///
+/// One server that is not paced decides, because any server can become the master. A new group is presumed to be paced.
+pub(crate) fn observe_agents(
+    desired: &mut Requirements,
+    now: &GroupView<'_>,
+    observations: &Observations,
+) {
+    let Some(request) = &mut desired.config.sizing else {
+        return;
+    };
+    let pods = now.observed.data.iter();
+    let reports: Vec<_> = pods.map(|pod| observations.incidents.paces(pod)).collect();
+    let is_confirmed = !reports.is_empty() && !reports.contains(&None);
+    request.is_paced = !reports.contains(&Some(false))
+        && !image::may_hang_clients(&request.image)
+        && (is_confirmed || is_new_or_marked(now, PACED));
+    request.has_gate = now.is_synchronous();
+}
+
+/// The budget of pods with this `limit` and derived `max_memory`, without their write rate.
+fn budget(
+    now: &GroupView<'_>,
+    request: &Request,
+    limit: Option<u64>,
+    max_memory: Option<u64>,
+) -> Budget {
+    let usage = fullest(now).map(|(_, report)| &report.usage);
+    let gate = synchronous::limits(now).filter(|_| now.is_synchronous());
+    let backup = now.desired.backup.as_ref();
+    Budget {
+        limit: limit
+            .map(|limit| request.usable(limit) - gate.map_or(0, Limits::bytes).min(limit / 8)),
+        max_memory: max_memory.or_else(|| Some(usage?.max_memory).filter(|it| *it > 0)),
+        dataset: usage.map_or(0, |it| it.dataset),
+        store_backlog: usage
+            .filter(|it| !it.evicts_any_key())
+            .map(|it| it.counted.saturating_sub(it.dataset)),
+        write_rate: 0,
+        is_archived: backup.is_some_and(|it| it.interval_seconds.is_some()),
+        is_paced: request.is_paced,
     }
 }
 
@@ -281,7 +329,7 @@ fn is_managed(now: &GroupView<'_>, request: &Request) -> bool {
     let was_managed = before.backlog_bytes.or(before.max_memory_bytes).is_some();
     let is_unlimited = master(now).is_some_and(|master| master.usage.max_memory == 0)
         && pod_limits(now).next().is_none();
-    is_marked || was_managed || is_unlimited || request.percent.is_some()
+    is_marked || was_managed || is_unlimited || request.sets_share()
 }
 
 /// The derived `maxmemory` if it costs neither writes nor keys, and else the present one.
@@ -307,7 +355,7 @@ fn safe_max_memory(now: &GroupView<'_>, request: &Request, derived: u64) -> Opti
     let Some(limit) = requested.filter(|_| usage.evicts_any_key()) else {
         return present;
     };
-    let is_edited = request.percent.is_some() && now.observed.spec_generation > Some(1);
+    let is_edited = request.sets_share() && now.observed.spec_generation > Some(1);
     if !is_recreated(now) || is_edited || is_lowered(pod, limit) {
         return Some(derived);
     }

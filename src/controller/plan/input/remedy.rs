@@ -123,7 +123,7 @@ pub(crate) fn sets_max_memory(desired: &Requirements) -> bool {
 /// How to raise `maxmemory`.
 pub(crate) fn more_max_memory(desired: &Requirements) -> String {
     if sets_max_memory(desired) {
-        "raise the maxmemory directive, to at most half of the memory limit".to_owned()
+        "raise the maxmemory directive, to at most three quarters of the memory limit".to_owned()
     } else {
         more_memory(desired)
     }
@@ -133,7 +133,7 @@ pub(crate) fn more_max_memory(desired: &Requirements) -> String {
 pub(crate) fn more_headroom(desired: &Requirements) -> String {
     let sizing = desired.config.sizing.as_ref();
     let Some((sizing, limit)) = sizing.and_then(|it| Some((it, it.limit?))) else {
-        return "set a memory request and limit of 2.5 times the data size in spec.pipeline.resources".to_owned();
+        return "set a memory request and limit of at least 1.5 times the data size in spec.pipeline.resources".to_owned();
     };
     // A `maxmemory` directive would stop growth.
     let lower = if sets_max_memory(desired) {

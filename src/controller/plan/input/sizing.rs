@@ -2,6 +2,9 @@
 
 use crate::{
     api::{
+        MemorySpec,
+        directive::value::size,
+        gate::Limits,
         quantity,
         resolved::{Data, Storage},
     },
@@ -34,8 +37,9 @@ pub(crate) const DERIVED: [&str; 7] = [
     VALUE_SIZE,
     TRACKED_KEYS,
 ];
-/// The default of `spec.pipeline.memory.maxMemoryPercent`.
-const DEFAULT_PERCENT: u64 = 50;
+/// What a paced server keeps free of data besides an eighth of its limit: the server's and the agent's own memory, and the
+/// least with which a fork advances.
+const RESERVE_FIXED: u64 = 46 * MIB;
 /// Below this memory limit, a full sync takes only seconds with the default settings.
 const FAST_SYNC_LIMIT: u64 = 512 * MIB;
 
@@ -52,8 +56,14 @@ pub(crate) struct Request {
     pub(crate) files: u64,
     /// The size of an `emptyDir` on disk at which the kubelet evicts the pod.
     pub(crate) disk: Option<u64>,
-    /// `maxMemoryPercent`, if the spec has it or an empty `memory` section.
+    /// `maxMemoryPercent`, if the spec has it.
     pub(crate) percent: Option<u64>,
+    /// Whether the spec has an empty `memory` section.
+    pub(crate) wants_default_share: bool,
+    /// Whether the agents delay writes while a fork runs short of memory. Observed, not read from the spec.
+    pub(crate) is_paced: bool,
+    /// Whether the agent's gate takes part of the limit.
+    pub(crate) has_gate: bool,
     /// `clientsPercent`, if the spec has it.
     pub(crate) clients_percent: Option<u64>,
     /// Whether the spec limits the output buffers of normal clients.
@@ -83,10 +93,10 @@ impl Request {
             disk: disk_limit(data),
             percent: data
                 .memory
-                .and_then(|memory| match memory.max_memory_percent {
-                    Some(percent) => Some(percent.unsigned_abs().into()),
-                    None => memory.clients_percent.is_none().then_some(DEFAULT_PERCENT),
-                }),
+                .and_then(|it| Some(it.max_memory_percent?.unsigned_abs().into())),
+            wants_default_share: data.memory == Some(MemorySpec::default()),
+            is_paced: false,
+            has_gate: false,
             clients_percent: data
                 .memory
                 .and_then(|it| Some(it.clients_percent?.unsigned_abs().into())),
@@ -106,12 +116,35 @@ impl Request {
         limit - self.files.min(limit / 2)
     }
 
+    /// Whether the spec asks for a derived `maxmemory`.
+    pub(crate) fn sets_share(&self) -> bool {
+        self.percent.is_some() || self.wants_default_share
+    }
+
     /// `maxmemory` for a container's limit, unless the spec sets it or turns it off.
+    ///
+    /// A fork can copy all of the data, unless writes are paced.
     pub(crate) fn max_memory(&self, limit: u64) -> Option<u64> {
-        let percent = self.percent.unwrap_or(DEFAULT_PERCENT);
-        let derived = self.usable(limit).saturating_mul(percent) / 100;
+        let usable = self.usable(limit);
+        let derived = match self.percent {
+            Some(percent) => usable.saturating_mul(percent) / 100,
+            None if self.is_paced => {
+                let gate = self.has_gate.then(|| Limits::within(limit, None).bytes());
+                let own = usable.saturating_sub(gate.unwrap_or(0));
+                let reserve = (RESERVE_FIXED + own / 8).max(own / 6);
+                (own.saturating_sub(reserve) / MIB * MIB).max(usable / 2)
+            }
+            None => usable / 2,
+        };
         (derived > 0 && self.leaves(MAX_MEMORY)).then_some(derived)
     }
+}
+
+/// Whether the agent has lowered a server's `maxmemory` from the `desired` one against fragmentation. It marks such a value
+/// with an extra byte, and restores the configured one itself.
+pub(crate) fn is_lowered_by_agent(desired: &str, present: &str) -> bool {
+    let sizes = size(desired).zip(size(present));
+    sizes.is_some_and(|(desired, present)| present < desired && present % MIB == 1)
 }
 
 fn disk_limit(data: &Data) -> Option<u64> {

@@ -22,6 +22,7 @@ use crate::{
 };
 
 mod overload;
+mod share;
 
 const MIB: u64 = 1 << 20;
 const BUFFERS: &str = "client-output-buffer-limit";

@@ -3,7 +3,10 @@
 use crate::controller::{
     observe::Observation,
     plan::{
-        config::{credentials::refused, sizing::Sizing},
+        config::{
+            credentials::refused,
+            sizing::{self, Sizing},
+        },
         input::{Requirements, mode::Activity, tls::DesiredTls, view::GroupView},
         master::follow,
         pods::{growth::size::Size, hibernation::Hibernation, one_pod, retained},
@@ -46,7 +49,8 @@ impl Selection {
         if spec.pods.lifecycle.volume_size.is_some() {
             desired.pods.persists &= observed.data.iter().all(|pod| pod.facts.claim.is_some());
         }
-        let size = Size::of(&GroupView::of(spec, observed), follow::restore_target);
+        sizing::observe_agents(&mut desired, &GroupView::of(spec, observed), observations);
+        let size = Size::of(&GroupView::of(&desired, observed), follow::restore_target);
         if let Some((sizing, size)) = desired.config.sizing.as_mut().zip(size) {
             (sizing.limit, sizing.reserved) = (Some(size.limit), size.request());
         }

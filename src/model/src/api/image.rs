@@ -124,6 +124,12 @@ pub fn support_warning(image: &str, server_version: Option<&str>) -> Option<Stri
         .or_else(|| untested(image, running?))
 }
 
+/// Whether an image's tag names a release that can leave a client without a reply after a write pause.
+#[must_use]
+pub fn may_hang_clients(image: &str) -> bool {
+    hangs_clients(image, tag(image).and_then(release)).is_some()
+}
+
 /// The warning about a release on which a write pause that ends without a disconnect can leave a client without a reply.
 fn hangs_clients(image: &str, installed: Option<((u32, u32), u32)>) -> Option<String> {
     let (series, patch) = installed.filter(|_| !is_redis(image))?;

@@ -24,17 +24,28 @@ pub(super) struct Budget {
     pub(super) max_memory: Option<u64>,
     /// The memory that the data takes.
     pub(super) dataset: u64,
+    /// The memory that the backlog takes now, in a server that cannot evict keys to make room for more.
+    pub(super) store_backlog: Option<u64>,
     /// Bytes written per second.
     pub(super) write_rate: u64,
     /// Whether an archiver reads the replication stream.
     pub(super) is_archived: bool,
+    /// Whether the agents pace writes, and disconnect a lagging replica at the limit.
+    pub(super) is_paced: bool,
 }
 
 impl Budget {
     /// `repl-backlog-size`. It stays at its peak, because a quiet minute says nothing about the next one.
     ///
-    /// The backlog is always allocated and counts against `maxmemory`, so it gets an eighth of that at most.
+    /// The backlog counts against `maxmemory`, so it gets an eighth of that at most. Where the data has most of the limit, it
+    /// has a fixed share from the start.
     pub(super) fn backlog(&self, before: u64) -> u64 {
+        if let Some((limit, memory)) = self.limit.zip(self.max_memory)
+            && self.is_paced
+            && memory > limit / 5 * 3
+        {
+            return (limit / if self.is_archived { 16 } else { 32 }).max(MIB);
+        }
         let most = match self.max_memory.or_else(|| Some(self.limit? / 2)) {
             Some(memory) => (memory / 8).max(MIB),
             None => round_up(self.dataset / 8).max(BACKLOG_MIN).max(before),
@@ -48,9 +59,21 @@ impl Budget {
         needed.max(BACKLOG_MIN).max(before).min(most)
     }
 
+    /// The largest backlog that leaves a store room for its writes: what the backlog takes already, or half of what the data
+    /// leaves. A server allocates its backlog only with its first replica, so the data may have taken that memory.
+    pub(super) fn backlog_room(&self, before: u64) -> u64 {
+        let Some((taken, memory)) = self.store_backlog.zip(self.max_memory) else {
+            return u64::MAX;
+        };
+        let room = taken.max(memory.saturating_sub(self.dataset) / 2).max(MIB);
+        // Powers of two keep the status from following each change of the data.
+        (1 << room.ilog2()).max(if room >= before { before } else { 0 })
+    }
+
     /// The hard limit of the replicas' output buffer, which all replicas share and which is allocated only while one lags.
     pub(super) fn replica_buffer(&self, before: u64, has_overrun: bool) -> u64 {
         let (least, most) = match self.limit {
+            Some(limit) if self.is_paced => (limit / 4, limit / 2),
             Some(limit) => (limit / 4, self.spare(limit)),
             None => (
                 BUFFER_DEFAULT,
@@ -92,7 +115,7 @@ mod tests {
             max_memory: limit.map(|limit| limit * MIB / 2),
             dataset: dataset * MIB,
             write_rate: write_rate * MIB,
-            is_archived: false,
+            ..Budget::default()
         }
     }
 
@@ -116,6 +139,38 @@ mod tests {
                 budget.replica_buffer(0, true),
             ];
             assert_eq!(sizes.map(|size| size / MIB), expected, "{budget:?}");
+        }
+    }
+
+    #[test]
+    fn a_large_share_has_a_fixed_backlog() {
+        for (rate, is_archived, expected) in [(0, false, 16), (50, false, 16), (0, true, 32)] {
+            let budget = Budget {
+                max_memory: Some(402 * MIB),
+                is_archived,
+                is_paced: true,
+                ..budget(Some(512), 1, rate)
+            };
+            assert_eq!(budget.backlog(64 * MIB), expected * MIB);
+        }
+    }
+
+    #[test]
+    fn a_backlog_never_takes_the_room_of_a_stores_data() {
+        // Data and the backlog's present use in a `maxmemory` of 256, where the backlog is set to 24. All in MiB.
+        for (dataset, taken, expected) in [
+            (0, 0, 128),
+            (200, 0, 24),
+            (236, 0, 8),
+            (255, 0, 1),
+            (240, 9, 8),
+            (232, 24, 24),
+        ] {
+            let budget = Budget {
+                store_backlog: Some(taken * MIB),
+                ..budget(Some(512), dataset, 0)
+            };
+            assert_eq!(budget.backlog_room(24 * MIB), expected * MIB, "{dataset}");
         }
     }
 

@@ -196,11 +196,8 @@ fn resolved(data: &serde_json::Value) -> Request {
 
 #[test]
 fn limiting_clients_does_not_opt_in_to_maxmemory() {
-    assert_eq!(resolved(&json!({ "memory": {} })).percent, Some(50));
-    assert_eq!(
-        resolved(&json!({ "memory": { "clientsPercent": 12 } })).percent,
-        None
-    );
+    assert!(resolved(&json!({ "memory": {} })).sets_share());
+    assert!(!resolved(&json!({ "memory": { "clientsPercent": 12 } })).sets_share());
 }
 
 #[test]

@@ -153,7 +153,8 @@ fn bytes(word: &str) -> Option<String> {
 }
 
 /// The same as a number.
-pub(crate) fn size(word: &str) -> Option<u64> {
+#[must_use]
+pub fn size(word: &str) -> Option<u64> {
     let end = word
         .find(|c: char| !c.is_ascii_digit())
         .unwrap_or(word.len());

@@ -8,7 +8,8 @@ use serde::{Deserialize, Serialize};
 #[serde(rename_all = "camelCase")]
 pub struct MemorySpec {
     /// `maxmemory`, in percent of the container's memory limit. The rest is left for forks and replication buffers. 0 sets no
-    /// `maxmemory`. A `maxmemory` directive takes precedence. Defaults to 50.
+    /// `maxmemory`. A `maxmemory` directive takes precedence. The default rises with the limit, from 50 below 128Mi to 83 from
+    /// about 1Gi. It is 50 for servers whose writes the agent cannot delay.
     #[schemars(range(min = 0, max = 90))]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub max_memory_percent: Option<i32>,

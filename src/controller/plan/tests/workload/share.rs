@@ -1,0 +1,116 @@
+//! The data's share of the memory limit, which depends on whether the agents pace writes.
+
+use serde_json::{Value, json};
+
+use super::{MIB, Request, Scene, managed, max_memory, request, server, setting};
+
+/// Lets the agent of each pod report this `pacing`. An agent of an earlier release reports none.
+fn report(scene: &mut Scene, pacing: [Value; 3]) {
+    for (ordinal, pacing) in (0..).zip(pacing) {
+        let page = serde_json::from_value(json!({ "incidents": [], "pacing": pacing }));
+        let (pod, at) = (scene.pod(ordinal).clone(), scene.observed.at);
+        let incidents = &mut scene.state.observations.incidents;
+        incidents.record(&pod, Some(page.unwrap()), at);
+    }
+}
+
+fn possible(is_possible: Option<bool>) -> Value {
+    json!({ "possible": is_possible, "delayedSeconds": 0 })
+}
+
+/// A group of 1 GiB with the default share, whose agents all pace.
+fn paced() -> Scene {
+    let mut scene = managed();
+    request(&mut scene).percent = None;
+    report(&mut scene, [Some(true); 3].map(possible));
+    assert_eq!(max_memory(&mut scene), 850);
+    scene
+}
+
+#[test]
+fn the_default_share_rises_with_the_limit_and_is_never_below_half() {
+    for (limit, plain, with_gate) in [
+        (64, 32, 32),
+        (256, 178, 150),
+        (512, 402, 346),
+        (8192, 6826, 6669),
+    ] {
+        let sizes = [false, true].map(|has_gate| {
+            let request = Request {
+                is_paced: true,
+                has_gate,
+                ..Request::default()
+            };
+            request.max_memory(limit * MIB).unwrap() / MIB
+        });
+        assert_eq!(sizes, [plain, with_gate], "{limit} MiB");
+    }
+}
+
+#[test]
+fn a_running_group_gets_the_larger_share_when_all_its_agents_pace() {
+    let mut scene = managed();
+    request(&mut scene).percent = None;
+    for (last, expected) in [
+        (Value::Null, 512),
+        (possible(None), 512),
+        (possible(Some(false)), 512),
+        (possible(Some(true)), 850),
+        // The agent of a new pod has yet to ask its server.
+        (possible(None), 850),
+    ] {
+        report(
+            &mut scene,
+            [possible(Some(true)), possible(Some(true)), last],
+        );
+        assert_eq!(max_memory(&mut scene), expected);
+    }
+    assert_eq!(setting(&mut scene, "repl-backlog-size"), "33554432");
+    assert_eq!(scene.steps(), [""; 0]);
+}
+
+#[test]
+fn a_new_group_starts_with_the_larger_share_unless_its_image_hangs_clients() {
+    for (image, expected) in [("redis:7.2.17", 850), ("valkey/valkey:9.1.1", 512)] {
+        let mut scene = Scene::fresh(3, 3);
+        scene.observed.data.clear();
+        request(&mut scene).limit = Some(1024 * MIB);
+        request(&mut scene).image = image.to_owned();
+        let sizes = scene.plan().status.memory.unwrap();
+        assert_eq!(sizes.max_memory_bytes, Some(expected << 20), "{image}");
+    }
+}
+
+#[test]
+fn a_server_that_is_not_paced_lowers_the_share_only_if_the_data_fits() {
+    for (dataset, expected) in [(100, 512), (700, 850)] {
+        let mut scene = paced();
+        let usage = &mut server(&mut scene, 0).usage;
+        (usage.dataset, usage.counted) = (dataset * MIB, dataset * MIB);
+        report(
+            &mut scene,
+            [Some(true), Some(true), Some(false)].map(possible),
+        );
+        assert_eq!(max_memory(&mut scene), expected);
+    }
+}
+
+#[test]
+fn the_specs_own_share_wins() {
+    let mut scene = paced();
+    request(&mut scene).percent = Some(40);
+    assert_eq!(max_memory(&mut scene), 409);
+}
+
+#[test]
+fn the_operator_leaves_a_maxmemory_that_the_agent_has_lowered() {
+    for (present, expected) in [(600 * MIB + 1, 600), (600 * MIB, 850), (900 * MIB + 1, 850)] {
+        let mut scene = paced();
+        let report = server(&mut scene, 0);
+        report.usage.max_memory = present;
+        report
+            .config
+            .insert("maxmemory".into(), present.to_string());
+        assert_eq!(max_memory(&mut scene), expected);
+    }
+}
