@@ -39,11 +39,11 @@ enum Crash {
     PossibleOverload,
 }
 
-/// The shortest time in which a command can fill a server's memory. The limit is assumed to be twice its `maxmemory`.
+/// The shortest time in which a command can fill a server's memory. Its limit is unknown, and can be as low as six fifths of `maxmemory`.
 fn time_to_fill(info: &Info) -> Duration {
     let mut headroom = info.resident.max(HEADROOM_MAX);
     if info.maxmemory > 0 {
-        let limit = info.maxmemory.saturating_mul(2);
+        let limit = info.maxmemory.saturating_add(info.maxmemory / 5);
         headroom = headroom.min(limit.saturating_sub(info.resident));
     }
     Duration::from_millis(headroom / ALLOCATION_RATE)

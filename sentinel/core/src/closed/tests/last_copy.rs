@@ -51,11 +51,11 @@ fn waits(duke: &mut Closed) -> bool {
 fn a_crash_waits_only_if_a_command_had_time_to_fill_the_memory() {
     // `maxmemory` and resident memory in MiB, and the milliseconds that filling the rest takes.
     for (maxmemory, resident, time) in [
-        (128, 128, 32),
-        (128, 16, 60),
-        (2048, 2048, 512),
+        (128, 128, 6),
+        (128, 16, 34),
+        (2048, 2048, 102),
         (8192, 16, 512),
-        (8192, 8192, 2048),
+        (8192, 8192, 409),
         (0, 16, 512),
     ] {
         for (silence, is_expected) in [(time - 1, false), (time, true)] {
@@ -69,7 +69,7 @@ fn a_crash_waits_only_if_a_command_had_time_to_fill_the_memory() {
 
 #[test]
 fn the_time_that_the_kernel_takes_to_free_the_memory_does_not_count() {
-    let mut duke = watching(2048, 2048);
+    let mut duke = watching(8192, 8192);
     exits(&mut duke, 200);
     duke.now = Time::from_millis(900);
     duke.suspect_death(MASTER);
