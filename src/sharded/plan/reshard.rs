@@ -297,7 +297,8 @@ fn more_max_memory(observed: &Observation, index: u16) -> String {
         .get(&index)
         .and_then(|it| it.status.as_ref());
     if status.is_none_or(|it| it.memory.is_none_or(|it| it.max_memory_bytes.is_none())) {
-        return "raise the maxmemory directive, to at most half of the memory limit".to_owned();
+        return "raise the maxmemory directive, to at most three quarters of the memory limit"
+            .to_owned();
     }
     let grown = status.and_then(|it| it.maintenance.as_ref()?.memory.as_ref());
     let maintenance = observed.parent.spec.template.maintenance.as_ref();

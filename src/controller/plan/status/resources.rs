@@ -21,6 +21,8 @@ pub(super) const SHOWN: Duration = Duration::from_hours(1);
 const DISCONNECTS_SHOWN: Duration = Duration::from_mins(5);
 /// The largest share of the limit, in percent, that a `maxmemory` directive may take without a warning.
 const HEADROOM_PERCENT: u64 = 75;
+/// The same where the agents delay writes while a fork runs short of memory.
+const PACED_HEADROOM_PERCENT: u64 = 85;
 
 type Finding = Option<(Reason, String)>;
 
@@ -121,7 +123,7 @@ fn memory_full(now: &GroupView<'_>, sizing: &Sizing, state: &ReconcileState) -> 
         let more = if sizing.derives_max_memory() {
             remedy::more_memory(now.desired)
         } else {
-            "raise the maxmemory directive, to at most half of the memory limit".to_owned()
+            "raise the maxmemory directive, to at most three quarters of the memory limit".to_owned()
         };
         let message = format!(
             "{} has reached maxmemory ({}), where it refuses writes with OOM errors (kubectl pipeline memory {} shows what \
@@ -224,14 +226,12 @@ fn unprotected(now: &GroupView<'_>, sizing: &Sizing) -> Finding {
     }
     let master = now.master.filter(|_| !sizing.derives_max_memory())?;
     let usage = &master.answer.given()?.usage;
+    let request = now.desired.config.sizing.as_ref();
     let Some(limit) = master.facts.memory_limit else {
-        let (reason, reserved) = (
-            Reason::AboveRequest,
-            now.desired.config.sizing.as_ref()?.reserved?,
-        );
+        let (reason, reserved) = (Reason::AboveRequest, request?.reserved?);
         let message = format!(
             "the data is near or above the memory request of {}, so nodes that run short of memory may evict all copies at \
-             once; set a memory request and limit of 2.5 times the data size in spec.pipeline.resources",
+             once; set a memory request and limit of 1.5 times the data size, and at least 256Mi, in spec.pipeline.resources",
             mebibytes(reserved)
         );
         let is_above = usage.dataset >= reserved / 100 * threshold(now, reason);
@@ -240,17 +240,24 @@ fn unprotected(now: &GroupView<'_>, sizing: &Sizing) -> Finding {
     if usage.max_memory == 0 {
         let change = if remedy::sets_max_memory(now.desired) {
             "remove the maxmemory directive"
+        } else if request.is_some_and(|it| it.percent == Some(0)) {
+            "remove spec.pipeline.memory.maxMemoryPercent"
         } else {
-            "set spec.pipeline.memory.maxMemoryPercent to 50"
+            "set spec.pipeline.memory to {}"
         };
         let message = format!(
             "the servers have a memory limit of {} and no maxmemory, so growing data gets all of them OOM-killed at once; \
-             {change}, after raising the limit to 2.5 times the data size",
+             {change}, after raising the limit to at least 1.5 times the data size",
             mebibytes(limit)
         );
         return Some((Reason::NoMaxMemory, message));
     }
-    (usage.max_memory > limit.saturating_mul(HEADROOM_PERCENT) / 100).then(|| {
+    let percent = if request.is_some_and(|it| it.is_paced) {
+        PACED_HEADROOM_PERCENT
+    } else {
+        HEADROOM_PERCENT
+    };
+    (usage.max_memory > limit.saturating_mul(percent) / 100).then(|| {
         let message = format!(
             "maxmemory ({}) leaves too little of the memory limit ({}) for forks and replication buffers; {}",
             mebibytes(usage.max_memory),

@@ -157,8 +157,9 @@ fn an_inherited_group_gets_a_warning_until_its_spec_opts_in() {
     let mut scene = inherited();
     assert_eq!(max_memory(&mut scene), 0);
     assert_eq!(setting(&mut scene, "repl-backlog-size"), "1048576");
-    let (reason, _, phase) = scene.said(ConditionType::MemorySafe);
+    let (reason, message, phase) = scene.said(ConditionType::MemorySafe);
     assert_eq!((&*reason, phase), ("NoMaxMemory", Phase::Ready));
+    assert!(message.contains("spec.pipeline.memory to {}"), "{message}");
 
     request(&mut scene).percent = Some(50);
     assert_eq!(max_memory(&mut scene), 512);
@@ -169,6 +170,23 @@ fn an_inherited_group_gets_a_warning_until_its_spec_opts_in() {
     // A restore from a backup of the objects has no status.
     (request(&mut scene).percent, scene.observed.status.memory) = (None, None);
     assert!(sizing(&mut scene).derives_max_memory());
+}
+
+#[test]
+fn a_maxmemory_directive_may_take_more_of_the_limit_where_writes_are_paced() {
+    for (is_paced, size, is_reported) in [
+        (false, 768, false),
+        (false, 769, true),
+        (true, 870, false),
+        (true, 871, true),
+    ] {
+        let mut scene = inherited();
+        request(&mut scene).custom = vec!["maxmemory"];
+        request(&mut scene).is_paced = is_paced;
+        server(&mut scene, 0).usage.max_memory = size * MIB;
+        let (reason, ..) = scene.said(ConditionType::MemorySafe);
+        assert_eq!(reason == "NoHeadroom", is_reported, "{is_paced} {size}");
+    }
 }
 
 #[test]

@@ -98,7 +98,7 @@
   remedies: [[follow: raise], [follow: lower]]
 - reason: NoMaxMemory
   cause: [edit: { pipeline: { memory: { maxMemoryPercent: 0 } } }]
-  remedies: [[follow: set]]
+  remedies: [[follow: remove]]
 - reason: NoMaxMemory
   cause: [edit: { pipeline: { config: { maxmemory: 0 } } }]
   remedies: [[follow: remove]]
@@ -106,8 +106,8 @@
   groups: [Plain, Shard] # Growth needs a limit.
   spec: { pipeline: { resources: { limits: null, requests: { memory: 16Mi } } } }
   remedies:
-    - - says: set a memory request and limit of 2.5 times the data size
-      - edit: { pipeline: { resources: { limits: { memory: 50Mi }, requests: { memory: 50Mi } } } }
+    - - says: set a memory request and limit of 1.5 times the data size, and at least 256Mi
+      - edit: { pipeline: { resources: { limits: { memory: 256Mi }, requests: { memory: 256Mi } } } }
 
 # Clients
 - reason: ConnectionsExhausted
