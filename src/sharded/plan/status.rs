@@ -163,7 +163,7 @@ fn notice(verdict: &Verdict, before: &[Condition]) -> Option<Notice> {
         .then(|| Notice::new(verdict.reason, message.clone()))
 }
 
-/// The warnings about the spec, and those together with the fence: all that a user would not expect of a `Ready` cluster.
+/// The warnings about the spec, and those together with the fence and low memory: all that a user would not expect of a `Ready` cluster.
 fn caveats(
     observed: &Observation,
     status: &ShardedPipelineStatus,
@@ -185,7 +185,14 @@ fn caveats(
     if template.read_only {
         all.push("spec.template.readOnly makes it reject writes".to_owned());
     }
+    all.extend(observed.shards.values().find_map(low_memory));
     (warnings, join(&all))
+}
+
+fn low_memory(shard: &Pipeline) -> Option<String> {
+    let found = ConditionType::ResourcesAvailable.find(&shard.status.as_ref()?.conditions)?;
+    let is_low = Reason::of(found) == Some(Reason::MemoryLow);
+    is_low.then(|| format!("in {}, {}", shard.name_any(), found.message))
 }
 
 /// Sets the plain fields, and returns the number of slots that have a master.

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::disk;
 use crate::{
-    api::{ConditionType, Reason, Verdict},
+    api::{ConditionType, Reason, Verdict, maintenance::growth},
     controller::{
         observe::{Answer, DataPod, incident::Incident},
         plan::{
@@ -23,6 +23,10 @@ const DISCONNECTS_SHOWN: Duration = Duration::from_mins(5);
 const HEADROOM_PERCENT: u64 = 75;
 /// The same where the agents delay writes while a fork runs short of memory.
 const PACED_HEADROOM_PERCENT: u64 = 85;
+/// The share of `maxmemory`, in percent, from which memory is low.
+const LOW_PERCENT: u64 = 85;
+/// Replaces [`LOW_PERCENT`] once reported, so that the condition does not flap.
+const STILL_LOW_PERCENT: u64 = 80;
 
 type Finding = Option<(Reason, String)>;
 
@@ -57,19 +61,14 @@ pub(super) fn findings(
     state: &ReconcileState,
 ) -> Vec<Verdict> {
     let kind = ConditionType::ResourcesAvailable;
-    let of_disks = disk::deleted(now)
+    let warning = |reason, message: String| Verdict::new(kind, true, reason, message);
+    let of_space = disk::deleted(now)
         .map(|message| Verdict::new(kind, false, Reason::VolumeDeleted, message))
-        .or_else(|| {
-            Some(Verdict::new(
-                kind,
-                true,
-                Reason::DiskLow,
-                disk::low(now, state)?,
-            ))
-        });
+        .or_else(|| Some(warning(Reason::MemoryLow, memory_low(now, sizing)?)))
+        .or_else(|| Some(warning(Reason::DiskLow, disk::low(now, state)?)));
     let of_clients = clients(now, sizing, state)
         .map(|(reason, message)| Verdict::new(ConditionType::MemorySafe, false, reason, message));
-    of_disks.into_iter().chain(of_clients).collect()
+    of_space.into_iter().chain(of_clients).collect()
 }
 
 /// A condition that holds unless something was found.
@@ -120,20 +119,58 @@ fn memory_full(now: &GroupView<'_>, sizing: &Sizing, state: &ReconcileState) -> 
     let cannot_evict = usage.policy == "noeviction"
         || (!usage.evicts_any_key() && usage.exceeded_milliseconds > 1_000);
     (state.status.exhaustion.lacks_memory(master) && cannot_evict).then(|| {
-        let more = if sizing.derives_max_memory() {
-            remedy::more_memory(now.desired)
-        } else {
-            "raise the maxmemory directive, to at most three quarters of the memory limit".to_owned()
-        };
         let message = format!(
-            "{} has reached maxmemory ({}), where it refuses writes with OOM errors (kubectl pipeline memory {} shows what \
-             fills it); {more}, or delete keys. For a cache, set the maxmemory-policy directive to allkeys-lru",
+            "{} has reached maxmemory ({}), where it refuses writes with OOM errors {}",
             master.facts.name,
             mebibytes(usage.max_memory),
-            now.desired.names.pipeline(),
+            more_room(now, sizing),
         );
         (reason, message)
     })
+}
+
+/// Warns before a master that never evicts is full. The message has no measurement, so that it causes no status writes.
+fn memory_low(now: &GroupView<'_>, sizing: &Sizing) -> Option<String> {
+    let usage = &now.master?.answer.given()?.usage;
+    let reported = ConditionType::ResourcesAvailable.find(&now.observed.status.conditions);
+    let reported = reported.and_then(Reason::of);
+    let percent = if matches!(reported, Some(Reason::MemoryLow | Reason::MemoryFull)) {
+        STILL_LOW_PERCENT
+    } else {
+        LOW_PERCENT
+    };
+    let is_low =
+        usage.max_memory > 0 && usage.counted >= usage.max_memory.saturating_mul(percent) / 100;
+    (is_low && usage.policy == "noeviction" && !will_grow(now)).then(|| {
+        format!(
+            "the master is close to maxmemory, where it will refuse writes with OOM errors {}",
+            more_room(now, sizing)
+        )
+    })
+}
+
+/// Whether the memory limit is below `growTo.memory`, and maintenance reports no obstacle.
+fn will_grow(now: &GroupView<'_>) -> bool {
+    let maintenance = now.desired.maintenance.spec.as_ref();
+    let bound = maintenance.and_then(|it| growth::bytes(it.grow_to.as_ref()?.memory.as_ref()));
+    let limit = now.desired.config.sizing.as_ref().and_then(|it| it.limit);
+    let maintained = ConditionType::Maintained.find(&now.observed.status.conditions);
+    limit.zip(bound).is_some_and(|(limit, bound)| limit < bound)
+        && maintained.is_none_or(|it| it.status == "True")
+}
+
+/// The advice for a master whose data fills `maxmemory`.
+fn more_room(now: &GroupView<'_>, sizing: &Sizing) -> String {
+    let more = if sizing.derives_max_memory() {
+        remedy::more_memory(now.desired)
+    } else {
+        "raise the maxmemory directive, to at most three quarters of the memory limit".to_owned()
+    };
+    format!(
+        "(kubectl pipeline memory {} shows what fills it); {more}, or delete keys. For a cache, set the maxmemory-policy \
+         directive to allkeys-lru",
+        now.desired.names.pipeline(),
+    )
 }
 
 /// With cgroup v2 the kernel kills the whole container, and the kubelet reports it. With v1 the agent survives and does.

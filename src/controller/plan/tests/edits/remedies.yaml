@@ -71,6 +71,17 @@
   test: src/controller/plan/tests/synchronous.rs::a_master_that_waits_for_replicas_or_was_bypassed_degrades_the_group
 
 # Memory
+- reason: MemoryLow
+  cause: [data: 90]
+  remedies: [[follow: raise], [says: delete keys, data: 50], [follow: set]]
+- reason: MemoryLow
+  cause: [edit: { pipeline: { config: { maxmemory: 40000000 } } }, reconcile: 3, data: 90]
+  remedies: [[follow: raise]]
+- reason: MemoryLow
+  groups: [Plain, Shard] # Growth is blocked below its bound.
+  spec: { maintenance: { growTo: { memory: 1Gi } } }
+  cause: [quota: 0, data: 90]
+  remedies: [[says: delete keys, data: 50]]
 - reason: MemoryFull
   cause: [data: 100]
   remedies: [[follow: raise], [says: delete keys, data: 50], [follow: set]]

@@ -235,10 +235,10 @@ fn a_server_below_its_limits_recovers_half_a_minute_after_the_last_refusal() {
         (0, 512, 1, 0, "MemoryFull"),
         (20, 476, 2, 0, "MemoryFull"),
         (20, 476, 2, 0, "MemoryFull"),
-        (10, 476, 2, 0, "AsWanted"),
+        (10, 476, 2, 0, "MemoryLow"),
         (5, 476, 2, 100, "ConnectionsExhausted"),
         (20, 476, 2, 93, "ConnectionsExhausted"),
-        (10, 476, 2, 93, "AsWanted"),
+        (10, 476, 2, 93, "MemoryLow"),
     ] {
         scene.wait(Duration::from_secs(seconds));
         let usage = &mut server(&mut scene, 0).usage;
@@ -247,6 +247,53 @@ fn a_server_below_its_limits_recovers_half_a_minute_after_the_last_refusal() {
         reconcile(&mut scene);
         let (reason, ..) = scene.said(ConditionType::ResourcesAvailable);
         assert_eq!(reason, expected, "{seconds} {used} {connections}");
+    }
+}
+
+#[test]
+fn a_store_is_warned_before_it_is_full_and_a_cache_is_not() {
+    let mut scene = managed();
+    // Of 512 MiB, 85% are 435.2 and 80% are 409.6.
+    for (used, policy, expected) in [
+        (435, "noeviction", "AsWanted"),
+        (436, "noeviction", "MemoryLow"),
+        (410, "noeviction", "MemoryLow"),
+        (409, "noeviction", "AsWanted"),
+        (435, "noeviction", "AsWanted"),
+        (490, "allkeys-lru", "AsWanted"),
+        (490, "volatile-lru", "AsWanted"),
+    ] {
+        let usage = &mut server(&mut scene, 0).usage;
+        (usage.counted, usage.policy) = (used * MIB, policy.into());
+        reconcile(&mut scene);
+        let (reason, _, phase) = scene.said(ConditionType::ResourcesAvailable);
+        assert_eq!(
+            (&*reason, phase),
+            (expected, Phase::Ready),
+            "{used} {policy}"
+        );
+    }
+}
+
+#[test]
+fn the_status_stays_the_same_while_memory_is_low() {
+    let mut scene = managed();
+    server(&mut scene, 0).usage.counted = 440 * MIB;
+    reconcile(&mut scene);
+    for used in [480, 415] {
+        server(&mut scene, 0).usage.counted = used * MIB;
+        assert_eq!(scene.plan().status, scene.observed.status, "{used}");
+    }
+}
+
+#[test]
+fn memory_is_low_only_when_it_cannot_grow() {
+    for (bound, expected) in [("2Gi", "AsWanted"), ("1Gi", "MemoryLow")] {
+        let mut scene = managed();
+        let maintenance = json!({ "growTo": { "memory": bound } });
+        scene.desired.maintenance.spec = Some(serde_json::from_value(maintenance).unwrap());
+        server(&mut scene, 0).usage.counted = 440 * MIB;
+        assert_eq!(scene.said(ConditionType::ResourcesAvailable).0, expected);
     }
 }
 
