@@ -113,6 +113,28 @@
         "{{kind}}": |-
           label_replace(max(pipeline_operator_pipeline_archive_lag_seconds{namespace="$namespace",pipeline="$pipeline"}), "kind", "archive", "kind", "")
           or label_replace(max(pipeline_operator_pipeline_standby_lag_seconds{namespace="$namespace",pipeline="$pipeline"}), "kind", "standby", "kind", "")
+    - title: Data as a share of maxmemory
+      kind: timeseries
+      width: 8
+      unit: percentunit
+      queries:
+        "{{pod}}": |-
+          duke_agent_memory_used_bytes{namespace="$namespace",pipeline="$pipeline"}
+          / (duke_agent_maxmemory_bytes{namespace="$namespace",pipeline="$pipeline"} > 0)
+    - title: Data as a share of the memory limit
+      kind: timeseries
+      width: 8
+      unit: percentunit
+      queries:
+        "{{pod}}": |-
+          duke_agent_memory_used_bytes{namespace="$namespace",pipeline="$pipeline"}
+          / (duke_agent_memory_limit_bytes{namespace="$namespace",pipeline="$pipeline"} > 0)
+    - title: Time that writes were delayed (by the pod that needed it)
+      kind: timeseries
+      width: 8
+      unit: percentunit
+      queries:
+        "{{pod}}": rate(duke_agent_writes_delayed_seconds_total{namespace="$namespace",pipeline="$pipeline"}[$__rate_interval])
     - title: Commands (this and later panels need the exporter)
       kind: timeseries
       width: 12
