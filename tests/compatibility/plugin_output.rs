@@ -60,6 +60,7 @@ fn reply(mut client: &TcpStream, replies: &Value) -> io::Result<()> {
     let head: Vec<String> = lines.take_while(|line| !line.is_empty()).collect();
     let path = head.first().and_then(|line| line.split([' ', '?']).nth(1));
     let (status, body) = match path.and_then(|it| replies.get(it.rsplit('/').next()?)) {
+        Some(Value::String(text)) => ("200 OK", text.clone()),
         Some(body) => ("200 OK", body.to_string()),
         None => (
             "404 Not Found",

@@ -79,6 +79,10 @@ pods:
         labels: { kubernetes.lol/component: pipeline, kubernetes.lol/role: master }
       spec: { nodeName: node-1, containers: [{ name: pipeline }] }
       status: { phase: Running }
+metrics: |
+  duke_agent_memory_used_bytes 85
+  duke_agent_maxmemory_bytes 100
+  duke_agent_writes_delayed_seconds_total 1.25
 events:
   metadata: {}
   items:

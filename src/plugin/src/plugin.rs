@@ -10,6 +10,7 @@ use std::{
     io::{self, IsTerminal as _, Write as _},
     path::PathBuf,
     process::ExitCode,
+    slice,
     time::{Duration, Instant},
 };
 
@@ -20,6 +21,7 @@ use serde_json::json;
 
 use self::{
     arguments::{Arguments, Command, Format, ImportArguments, LogArguments},
+    capacity::{Capacity, Pages},
     cluster::Cluster,
     coverage::Coverage,
     explain::Explanation,
@@ -34,6 +36,7 @@ use clap::{CommandFactory as _, Parser as _};
 mod arguments;
 mod backup;
 mod backup_job;
+mod capacity;
 mod chart;
 mod cluster;
 mod completion;
@@ -114,7 +117,7 @@ async fn dispatch(arguments: Arguments) -> anyhow::Result<ExitCode> {
         }
     };
     match command {
-        Command::Status { name, output } => status(&cluster.await?, name, output).await,
+        Command::Status { name, output } => Box::pin(status(&cluster.await?, name, output)).await,
         Command::Watch { name } => watch(&cluster.await?, name).await,
         Command::Explain { name, output } => explain(&cluster.await?, name, output).await,
         Command::History { name, output } => history(&cluster.await?, name, output).await,
@@ -161,7 +164,11 @@ async fn status(
     name: Option<String>,
     output: Option<Format>,
 ) -> anyhow::Result<()> {
-    let overview = cluster.overview(&cluster.name(name).await?).await?;
+    let name = cluster.name(name).await?;
+    let pipeline = cluster.get(&name).await?;
+    let mut overview = Overview::of(&pipeline, &cluster.pods(&name).await?);
+    let pages = Box::pin(Pages::read(cluster, slice::from_ref(&pipeline))).await;
+    overview.memory = Capacity::of(&pipeline, &pages);
     match output {
         Some(format) => say(&written(&overview, format)?),
         None => say(&terminal::coloured(

@@ -11,6 +11,7 @@ use kube::ResourceExt as _;
 use serde::Serialize;
 
 use super::{
+    capacity::Capacity,
     protection::Protections,
     remedy::{remedy, spent_standby},
     table::{age, columns, table},
@@ -18,7 +19,7 @@ use super::{
 use crate::{
     api::{
         ConditionType, ExternalEndpoint, FollowStage, FollowStatus, Node, Phase, Pipeline,
-        PipelineStatus, Plaintext, SyncProgress,
+        PipelineStatus, Plaintext, Reason, SyncProgress,
         external::Target,
         follow,
         label::{self, Component},
@@ -55,6 +56,9 @@ pub(super) struct Overview {
     /// Absent until the operator has chosen the group's defaults.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) protections: Option<Protections>,
+    /// Only `status` asks the agents for it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) memory: Option<Capacity>,
     pub(super) pods: Vec<PodLine>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     external: Vec<ExternalEndpoint>,
@@ -205,6 +209,7 @@ impl Overview {
             master: Master::of(&status),
             last_master: status.last_master.map(|last| last.pod),
             standby: status.standby.filter(|it| it.stage.is_under_way()),
+            memory: None,
             pods: lines,
             external: status.external,
             plaintext: pipeline.spec.tls.as_ref().map(|tls| tls.plaintext),
@@ -234,6 +239,7 @@ impl Overview {
             .following()
             .unwrap_or_else(|| self.leader(now) + &self.prospects());
         role.extend(self.protections.as_ref().map(Protections::summary));
+        role.extend(self.memory.as_ref().map(Capacity::summary));
         let parts = [
             self.headline(),
             role,
@@ -507,7 +513,8 @@ fn is_wrong(condition: &Condition) -> bool {
     let kind = condition.type_.as_str();
     let is_loss = kind == ConditionType::DataLost.as_str();
     let wanted = if is_loss { "False" } else { "True" };
-    !ConditionType::is_summary(condition) && condition.status != wanted
+    let is_warning = Reason::of(condition) == Some(Reason::MemoryLow);
+    !ConditionType::is_summary(condition) && (condition.status != wanted || is_warning)
 }
 
 #[cfg(test)]

@@ -312,7 +312,7 @@ pub(super) async fn run(cluster: &Cluster, command: &Command) -> anyhow::Result<
         return Ok(false);
     };
     match command {
-        Command::Status { output, .. } => screen::status(&it, *output),
+        Command::Status { output, .. } => Box::pin(screen::status(cluster, &it, *output)).await,
         Command::Watch { .. } => Box::pin(screen::watch(cluster, &it)).await,
         Command::Explain { output, .. } => Box::pin(screen::explain(cluster, &it, *output)).await,
         Command::History { output, .. } => Box::pin(screen::history(cluster, &it, *output)).await,

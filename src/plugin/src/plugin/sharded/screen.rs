@@ -17,6 +17,7 @@ use crate::{
     },
     plugin::{
         arguments::Format,
+        capacity::{Capacity, Pages},
         cluster::Cluster,
         coverage::Coverage,
         error::describe,
@@ -68,6 +69,9 @@ struct ShardLine {
     reason: Option<String>,
     master: Option<String>,
     slots: Slots,
+    /// Only `status` asks the agents for it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    memory: Option<Capacity>,
 }
 
 impl ShardLine {
@@ -84,6 +88,7 @@ impl ShardLine {
                 .as_ref()
                 .map(|it| it.slots.clone())
                 .unwrap_or_default(),
+            memory: None,
         }
     }
 
@@ -135,6 +140,13 @@ impl Overview {
         }
     }
 
+    fn with_memory(mut self, shards: &[Pipeline], pages: &Pages) -> Self {
+        for (line, shard) in self.shards.iter_mut().zip(shards) {
+            line.memory = Capacity::of(shard, pages);
+        }
+        self
+    }
+
     fn text(&self) -> String {
         let Self {
             namespace, name, ..
@@ -169,6 +181,7 @@ impl Overview {
         let parts = [
             Some(head.concat()),
             table(["SHARD", "STATUS", "MASTER", "SLOTS", "RANGES"], rows),
+            self.memory_table(),
             self.external_table(),
             (!problems.is_empty()).then(|| problems.concat()),
         ];
@@ -196,6 +209,14 @@ impl Overview {
         }
     }
 
+    fn memory_table(&self) -> Option<String> {
+        let rows = self.shards.iter().filter_map(|it| {
+            let [memory, delay] = it.memory.as_ref()?.cells();
+            Some([it.name.clone(), memory, delay])
+        });
+        table(["SHARD", "DATA", "WRITES DELAYED"], rows)
+    }
+
     fn external_table(&self) -> Option<String> {
         let port = |port: Option<u16>| port.map_or_else(|| "-".to_owned(), |it| it.to_string());
         let rows = self.external.iter().map(|it| {
@@ -215,8 +236,13 @@ pub(super) fn text(sharded: &Sharded) -> String {
     Overview::of(sharded).text()
 }
 
-pub(super) fn status(sharded: &Sharded, output: Option<Format>) -> anyhow::Result<()> {
-    let overview = Overview::of(sharded);
+pub(super) async fn status(
+    cluster: &Cluster,
+    sharded: &Sharded,
+    output: Option<Format>,
+) -> anyhow::Result<()> {
+    let pages = Pages::read(cluster, &sharded.shards).await;
+    let overview = Overview::of(sharded).with_memory(&sharded.shards, &pages);
     match output {
         Some(format) => say(&written(&overview, format)?),
         None => say(&terminal::coloured(overview.text(), overview.colour())),
@@ -383,6 +409,28 @@ p-0        192.0.2.2   -      6380
 ";
         let shown = text(&sharded);
         assert!(shown.ends_with(expected), "{shown}");
+    }
+
+    #[test]
+    fn the_status_has_the_memory_of_each_shard_whose_agents_replied() {
+        let object = |name: &str| {
+            let nodes = json!([{"pod": format!("pipeline-{name}-0"), "revision": "1"}]);
+            json!({"metadata": {"name": name}, "spec": {}, "status": {"nodes": nodes}})
+        };
+        let sharded = Sharded {
+            parent: serde_json::from_value(json!({"metadata": {}, "spec": {}})).unwrap(),
+            shards: serde_json::from_value(json!([object("shop-s0"), object("shop-s1")])).unwrap(),
+        };
+        let page = "duke_agent_memory_used_bytes 900\nduke_agent_maxmemory_bytes 1000\n";
+        let pages = Pages([("pipeline-shop-s1-0".to_owned(), page.to_owned())].into());
+        let overview = Overview::of(&sharded).with_memory(&sharded.shards, &pages);
+        let expected = "
+SHARD     DATA                       WRITES DELAYED
+shop-s1   900 B (90% of maxmemory)   0 s
+";
+        let shown = overview.text();
+        assert!(shown.ends_with(expected), "{shown}");
+        assert_eq!(json!(overview)["shards"][1]["memory"]["usedBytes"], 900);
     }
 
     #[test]
