@@ -79,3 +79,22 @@ fn a_shard_that_refuses_all_logins_is_reported_with_the_shared_secret() {
         "{reason}"
     );
 }
+
+#[test]
+fn a_ready_cluster_names_a_shard_whose_memory_is_low() {
+    let mut world = World::ready(2);
+    let condition = json!({
+        "type": "ResourcesAvailable", "status": "True", "reason": "MemoryLow", "lastTransitionTime": "2026-01-01T00:00:00Z",
+        "message": "the master is close to maxmemory",
+    });
+    let shard = world.observed.shards.get_mut(&1).unwrap();
+    let conditions = &mut shard.status.as_mut().unwrap().conditions;
+    conditions.push(serde_json::from_value(condition).unwrap());
+    let status = world.plan().status;
+    assert_eq!(status.phase.as_deref(), Some("Ready"));
+    let reason = status.phase_reason.unwrap();
+    assert!(
+        reason.ends_with("-s1, the master is close to maxmemory"),
+        "{reason}"
+    );
+}
