@@ -282,6 +282,23 @@ mod tests {
     }
 
     #[test]
+    fn low_memory_is_exported_although_its_condition_is_true() {
+        let metrics = Metrics::new();
+        for (reason, value) in [("MemoryLow", " 1"), ("DiskLow", " 0")] {
+            let status = status(serde_json::json!({ "conditions": [{
+                "type": "ResourcesAvailable", "status": "True", "reason": reason, "message": "",
+                "lastTransitionTime": "2026-12-20T20:00:00Z",
+            }] }));
+            metrics.show("tea", "oolong", &status, None);
+            let text = metrics.text();
+            let sample = text
+                .lines()
+                .find(|it| it.starts_with("pipeline_operator_pipeline_memory_low{"));
+            assert!(sample.unwrap().ends_with(value), "{text}");
+        }
+    }
+
+    #[test]
     fn a_reason_is_exported_only_while_its_condition_is_false() {
         let metrics = Metrics::new();
         let exported = |holds: &str, reason: &str| {

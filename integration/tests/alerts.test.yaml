@@ -232,6 +232,24 @@ tests:
       - { eval_time: 62m, alertname: PipelineServerOOMKilled }
       - { eval_time: 62m, alertname: PipelineResourcesExhausted }
 
+  - name: low memory alerts after five minutes and until it clears, unlike a brief peak
+    interval: 1m
+    input_series:
+      - series: pipeline_operator_pipeline_memory_low{namespace="tea",pipeline="oolong"}
+        values: 1x10 0x10
+      - series: pipeline_operator_pipeline_memory_low{namespace="tea",pipeline="sencha"}
+        values: 0x3 1x2 0x14
+    alert_rule_test:
+      - { eval_time: 4m, alertname: PipelineMemoryIsLow }
+      - eval_time: 5m
+        alertname: PipelineMemoryIsLow
+        exp_alerts:
+          - exp_labels: { severity: warning, namespace: tea, pipeline: oolong }
+            exp_annotations:
+              summary: Pipeline tea/oolong is close to maxmemory, where it will refuse writes.
+              runbook_url: docs/runbooks/PipelineMemoryIsLow.md
+      - { eval_time: 12m, alertname: PipelineMemoryIsLow }
+
   - name: pods that stay together alert only after the operator has had time to spread them
     interval: 1m
     input_series:

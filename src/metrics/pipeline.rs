@@ -48,6 +48,7 @@ struct State {
     reasons: Vec<(&'static str, String)>,
     /// The reason of the condition `Maintained`.
     maintenance: Option<Reason>,
+    is_memory_low: bool,
     has_master: bool,
     epoch: i64,
     dukes_ready: i64,
@@ -71,7 +72,7 @@ struct Gauge {
     value: fn(&State) -> Option<i64>,
 }
 
-const GAUGES: [Gauge; 14] = [
+const GAUGES: [Gauge; 15] = [
     Gauge {
         name: "pipeline_ready",
         help: "1 if the Ready condition is True, otherwise 0",
@@ -87,6 +88,11 @@ const GAUGES: [Gauge; 14] = [
             let is_awake = !matches!(state.phase, Phase::Hibernating | Phase::Hibernated);
             is_awake.then_some(i64::from(state.has_master))
         },
+    },
+    Gauge {
+        name: "pipeline_memory_low",
+        help: "1 if the ResourcesAvailable condition has the reason MemoryLow, otherwise 0",
+        value: |state| Some(i64::from(state.is_memory_low)),
     },
     Gauge {
         name: "pipeline_replicas_in_sync",
@@ -189,6 +195,7 @@ impl Pipelines {
             .map(|(kind, it)| (kind.as_str(), it.reason.clone()))
             .collect();
         let maintained = ConditionType::Maintained.find(&status.conditions);
+        let resources = ConditionType::ResourcesAvailable.find(&status.conditions);
         let last_failover = status.failovers.first();
         let mut known = self.lock();
         let state = known.entry(name(namespace, pipeline)).or_default();
@@ -199,6 +206,7 @@ impl Pipelines {
             maintenance: maintained
                 .filter(|it| it.status != "Unknown")
                 .and_then(Reason::of),
+            is_memory_low: resources.and_then(Reason::of) == Some(Reason::MemoryLow),
             has_master: status.master.is_some(),
             epoch: status.epoch.unwrap_or(0),
             dukes_ready: status.ready_dukes.unwrap_or(0).into(),
