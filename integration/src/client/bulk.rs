@@ -1,15 +1,18 @@
 //! Much data, quickly: writes numbered keys until a server holds so many megabytes, and counts later how many
 //! of them a server has.
 //!
-//! Runs where the pods are reachable (`testbed fill`, `testbed count`, on a node).
+//! Runs where the pods are reachable (`testbed fill`, `testbed fill-up`, `testbed count`, on a node).
 
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
+use clap::Args;
 use tokio::time::timeout;
 
 use super::wire::{Wire, encode};
 
+/// Begins the keys, by default.
+pub(super) const FILLED: &str = "filled";
 /// How long a value is; with its key and the server's own needs a key takes about a kilobyte.
 const VALUE: usize = 1000;
 /// How many commands are under way at once.
@@ -18,6 +21,23 @@ const BATCH: usize = 500;
 const LARGE: usize = 1_000_000;
 /// How long a server may take for a batch, or to hand everything to its replicas.
 const PATIENCE: Duration = Duration::from_mins(1);
+
+/// The most bytes that [`fill_up`] writes before it waits for the replicas.
+const STEP: usize = 2 << 20;
+/// Writes the keys from `ARGV[1]` to just before `ARGV[2]`, with the further arguments in turn as their values.
+const WRITE: &str = "for i = tonumber(ARGV[1]), ARGV[2] - 1 do \
+    redis.call('SET', KEYS[1] .. ':' .. i, ARGV[3 + i % (#ARGV - 2)]) end return 1";
+
+/// What the keys and values look like.
+#[derive(Debug, Args)]
+pub struct Shape {
+    /// Begins each key. A hash tag keeps all keys in one shard.
+    #[arg(long, default_value = FILLED)]
+    pub(super) prefix: String,
+    /// The lengths of the values, which are used in turn.
+    #[arg(long, value_delimiter = ',', default_values_t = [VALUE])]
+    pub(super) sizes: Vec<usize>,
+}
 
 /// The key of a number.
 fn key(prefix: &str, number: usize) -> String {
@@ -30,7 +50,7 @@ fn key(prefix: &str, number: usize) -> String {
 /// When a write is refused, or too few replicas have everything within a minute.
 pub async fn fill(address: &str, prefix: &str, count: usize, witnesses: usize) -> Result<()> {
     let mut wire = Wire::open(address).await?;
-    let value = noise();
+    let value = noise(VALUE);
     let numbers: Vec<usize> = (0..count).collect();
     // One command per key would make this client the bottleneck of a fill with gigabytes.
     let (name, width) = if count < LARGE {
@@ -57,6 +77,47 @@ pub async fn fill(address: &str, prefix: &str, count: usize, witnesses: usize) -
         }
     }
     wait_for_replicas(&mut wire, witnesses).await
+}
+
+/// Adds keys until the server at `address` uses `percent` of its `maxmemory`, and `witnesses` replicas have them. Returns their number.
+///
+/// # Errors
+/// When the server has no `maxmemory` or refuses a write, or too few replicas follow.
+pub async fn fill_up(
+    address: &str,
+    shape: &Shape,
+    percent: usize,
+    witnesses: usize,
+) -> Result<usize> {
+    let mut wire = Wire::open_patiently(address).await?;
+    let values: Vec<String> = shape.sizes.iter().copied().map(noise).collect();
+    // A key takes about a hundred bytes more than its value.
+    let per_key = shape.sizes.iter().sum::<usize>() / values.len().max(1) + 100;
+    let mut keys = 0;
+    loop {
+        wire.send(&encode(&["INFO", "memory"])?).await?;
+        let info = timeout(PATIENCE, wire.next()).await??.concat();
+        let field = |name: &str| {
+            let value = info.lines().find_map(|line| line.strip_prefix(name));
+            let value = value.and_then(|it| it.parse::<usize>().ok());
+            value.with_context(|| format!("INFO has no {name}"))
+        };
+        let target = field("maxmemory:")? / 100 * percent;
+        ensure!(target > 0, "the server has no maxmemory");
+        let used = field("used_memory:")?.saturating_sub(field("mem_not_counted_for_evict:")?);
+        // Half of the room, because the replication backlog may grow by as much as the data.
+        let count = (target.saturating_sub(used) / 2).min(STEP) / per_key;
+        if count == 0 {
+            return Ok(keys);
+        }
+        let [first, end] = [keys, keys + count].map(|it| it.to_string());
+        let mut words = vec!["EVAL", WRITE, "1", &shape.prefix, &first, &end];
+        words.extend(values.iter().map(String::as_str));
+        wire.send(&encode(&words)?).await?;
+        timeout(PATIENCE, wire.next()).await??;
+        wait_for_replicas(&mut wire, witnesses).await?;
+        keys += count;
+    }
 }
 
 async fn wait_for_replicas(wire: &mut Wire, witnesses: usize) -> Result<()> {
@@ -93,7 +154,7 @@ pub async fn count(address: &str, prefix: &str, count: usize) -> Result<u64> {
 }
 
 /// A value that no server can compress: copies and snapshots are as large as the data.
-pub(super) fn noise() -> String {
+pub(super) fn noise(length: usize) -> String {
     let mut state = 0x9E37_79B9_7F4A_7C15_u64;
     let mut letter = || {
         state ^= state << 13;
@@ -102,7 +163,7 @@ pub(super) fn noise() -> String {
         let letters = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
         char::from(letters[usize::from(state.to_le_bytes()[3] & 63)])
     };
-    (0..VALUE).map(|_| letter()).collect()
+    (0..length).map(|_| letter()).collect()
 }
 
 #[cfg(test)]
@@ -111,7 +172,7 @@ mod tests {
 
     #[test]
     fn a_value_has_its_length_and_no_pattern() {
-        let value = noise();
+        let value = noise(VALUE);
         assert_eq!(value.len(), VALUE);
         let distinct: std::collections::BTreeSet<&[u8]> = value.as_bytes().chunks(4).collect();
         assert!(distinct.len() > 240, "{}", distinct.len());

@@ -1,9 +1,9 @@
 //! A load generator that overwrites the keys of [`bulk::fill`] at a fixed rate, so the data size stays constant.
 //!
-//! Writes are pipelined in batches. Each batch ends by adding its number to a set. Replication preserves order, so a
-//! master that has the number also received the batch. Losses are therefore counted in whole batches.
+//! Writes are pipelined in batches. Each batch ends by marking its own byte of a string. Replication preserves order, so a
+//! master that has the mark also received the batch. Losses are therefore counted in whole batches.
 
-use std::{collections::HashSet, fmt::Write as _, time::Duration};
+use std::{fmt::Write as _, time::Duration};
 
 use anyhow::{Context, Result, ensure};
 use clap::Args;
@@ -19,7 +19,7 @@ use tokio::{
 };
 
 use super::{
-    bulk,
+    bulk::{self, Shape},
     clock::now_us,
     message::{self, Message},
     run::Running,
@@ -31,6 +31,8 @@ use crate::scene::patiently;
 const PERIOD: Duration = Duration::from_millis(5);
 /// How much of a delay is made up for by a larger batch.
 const CATCH_UP: Duration = Duration::from_millis(50);
+/// The size of a batch when there is no rate.
+const FLOOD: u32 = 100;
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(250);
 const REPLY_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long the first write and the final count wait for a master.
@@ -52,7 +54,9 @@ pub struct Options {
     /// The number of keys to overwrite.
     #[arg(long, default_value_t = 1000)]
     keys: usize,
-    /// Writes per second.
+    #[command(flatten)]
+    shape: Shape,
+    /// Writes per second. With 0, each batch follows the reply to the previous one.
     #[arg(long, default_value_t = 200)]
     rate: u32,
     /// Stop after this many seconds, if no SIGTERM arrives first.
@@ -78,8 +82,8 @@ pub struct Report {
 /// A running generator process.
 pub type Load = Running<Report>;
 
-/// Writes to the keys that start with `prefix` until SIGTERM, then prints a [`Report`].
-pub(super) async fn run(mut options: Options, prefix: &'static str) -> Result<()> {
+/// Writes until SIGTERM, then prints a [`Report`].
+pub(super) async fn run(mut options: Options) -> Result<()> {
     let mut terminate = signal(SignalKind::terminate())?;
     // Resolving once keeps DNS out of the measured gaps.
     let resolved = lookup_host(&options.address).await?.next();
@@ -89,7 +93,7 @@ pub(super) async fn run(mut options: Options, prefix: &'static str) -> Result<()
         tokio::spawn(subscribe(options.address.clone(), sender));
     }
     let (rate, limit) = (options.rate, Duration::from_secs(options.seconds));
-    let mut generator = Generator::new(options, prefix);
+    let mut generator = Generator::new(options);
     let first = async || generator.write(0).await;
     patiently("a master accepts writes", MASTER_TIMEOUT, first).await?;
     message::print(&Message::<Report>::Started);
@@ -100,9 +104,15 @@ pub(super) async fn run(mut options: Options, prefix: &'static str) -> Result<()
     let (mut sent_at, mut acknowledged_at) = (started, started);
     let (mut report, mut reconnecting) = (Report::default(), false);
     while started.elapsed() < limit && terminate.recv().now_or_never().is_none() {
-        ticks.tick().await;
+        if rate > 0 || reconnecting {
+            ticks.tick().await;
+        }
         let due = sent_at.elapsed().min(CATCH_UP) * rate + Duration::from_millis(500);
-        let count = u32::try_from(due.as_secs())?;
+        let count = if rate > 0 {
+            u32::try_from(due.as_secs())?
+        } else {
+            FLOOD
+        };
         sent_at = Instant::now();
         let succeeded = tokio::select! {
             result = generator.write(count) => result.is_ok(),
@@ -148,28 +158,28 @@ async fn subscribe(sentinel: String, switches: mpsc::UnboundedSender<String>) {
 
 struct Generator {
     options: Options,
-    prefix: &'static str,
-    value: String,
+    /// The values, encoded.
+    values: Vec<String>,
     connection: Option<TcpStream>,
     /// The master from the last `+switch-master`, used for the next connection.
     announced: Option<String>,
     key: usize,
-    /// The key of the set of batch numbers.
+    /// The key of the string of marks. One byte for each batch fits into a store that is nearly full.
     ledger: String,
     /// The acknowledged writes of each batch that was sent, by batch number.
     batches: Vec<u32>,
 }
 
 impl Generator {
-    fn new(options: Options, prefix: &'static str) -> Self {
+    fn new(options: Options) -> Self {
+        let encoded = |&size: &usize| format!("${size}\r\n{}\r\n", bulk::noise(size));
         Self {
+            values: options.shape.sizes.iter().map(encoded).collect(),
+            ledger: format!("{}:batches:{}", options.shape.prefix, now_us()),
             options,
-            prefix,
-            value: bulk::noise(),
             connection: None,
             announced: None,
             key: 0,
-            ledger: format!("batches:{}", now_us()),
             batches: Vec::new(),
         }
     }
@@ -197,16 +207,16 @@ impl Generator {
             stream
         };
         let (mut request, mut expected) = (String::new(), String::new());
-        for _ in 0..count {
+        for (_, value) in (0..count).zip(self.values.iter().cycle()) {
             self.key = (self.key + STRIDE) % self.options.keys.max(1);
-            let (key, value) = (format!("{}:{}", self.prefix, self.key), &self.value);
+            let key = format!("{}:{}", self.options.shape.prefix, self.key);
             write!(request, "*3\r\n$3\r\nSET\r\n${}\r\n{key}\r\n", key.len())?;
-            write!(request, "${}\r\n{value}\r\n", value.len())?;
+            request += value;
             expected += "+OK\r\n";
         }
         let number = self.batches.len();
-        request += &encode(&["SADD", &self.ledger, &number.to_string()])?;
-        expected += ":1\r\n";
+        request += &encode(&["SETRANGE", &self.ledger, &number.to_string(), "x"])?;
+        write!(expected, ":{}\r\n", number + 1)?;
         self.batches.push(0);
         // Comparing bytes is much cheaper than parsing. Any error reply is longer than the reply it replaces.
         let mut reply = vec![0; expected.len()];
@@ -224,10 +234,10 @@ impl Generator {
     /// Counts the acknowledged writes of the batches that the master does not have.
     async fn lost(&mut self) -> Result<u32> {
         let mut wire = Wire::open(&self.master().await?).await?;
-        wire.send(&encode(&["SMEMBERS", &self.ledger])?).await?;
-        let kept: HashSet<String> = wire.next().await?.into_iter().collect();
+        wire.send(&encode(&["GET", &self.ledger])?).await?;
+        let marks = wire.next().await?.concat().into_bytes();
         let batches = self.batches.iter().enumerate();
-        let lost = batches.filter(|(number, _)| !kept.contains(&number.to_string()));
+        let lost = batches.filter(|(number, _)| marks.get(*number) != Some(&b'x'));
         Ok(lost.map(|(_, count)| count).sum())
     }
 }

@@ -6,13 +6,11 @@ use anyhow::Result;
 use clap::{Args, Subcommand};
 
 use super::{
-    bulk, discover, load, message,
+    bulk::{self, FILLED, Shape},
+    discover, load, message,
     probe::{self, Client, Limit, Target},
 };
 use crate::progress;
-
-/// Begins the keys that `fill` writes.
-const FILLED: &str = "filled";
 
 /// A client program.
 #[derive(Debug, Subcommand)]
@@ -28,6 +26,20 @@ pub enum Verb {
         /// How many keys.
         #[arg(long, default_value_t = 300_000)]
         keys: usize,
+        /// How many replicas there must be.
+        #[arg(long, default_value_t = 2)]
+        witnesses: usize,
+    },
+    /// Adds keys until a server uses a share of its `maxmemory`, and prints their number.
+    FillUp {
+        /// The server, `host:port`.
+        address: String,
+        /// What it writes.
+        #[command(flatten)]
+        shape: Shape,
+        /// The share. A store that is completely full also refuses overwrites.
+        #[arg(long, default_value_t = 99)]
+        percent: usize,
         /// How many replicas there must be.
         #[arg(long, default_value_t = 2)]
         witnesses: usize,
@@ -107,12 +119,22 @@ impl Verb {
     pub async fn run(self) -> Result<()> {
         match self {
             Self::Probe(arguments) => arguments.run().await,
-            Self::Load(options) => Box::pin(load::run(options, FILLED)).await,
+            Self::Load(options) => Box::pin(load::run(options)).await,
             Self::Fill {
                 address,
                 keys,
                 witnesses,
             } => bulk::fill(&address, FILLED, keys, witnesses).await,
+            Self::FillUp {
+                address,
+                shape,
+                percent,
+                witnesses,
+            } => {
+                let keys = bulk::fill_up(&address, &shape, percent, witnesses).await?;
+                progress::print(&keys.to_string());
+                Ok(())
+            }
             Self::Count { address, keys } => {
                 let found = bulk::count(&address, FILLED, keys).await?;
                 progress::print(&found.to_string());
