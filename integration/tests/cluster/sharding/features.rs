@@ -52,6 +52,7 @@ fn spec() -> Value {
     let pods = &mut template["pipeline"];
     pods["exporter"] = json!({ "enabled": true });
     pods["resources"] = json!({ "limits": { "memory": "128Mi" } });
+    pods["memory"] = json!({ "maxMemoryPercent": 50 });
     pods["storage"] = json!({ "size": "256Mi", "keepAfterDeletion": false });
     pods["config"] = json!({ "maxmemory-policy": "allkeys-lru" });
     spec

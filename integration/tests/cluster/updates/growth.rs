@@ -31,6 +31,7 @@ async fn memory_grows_to_its_bound_and_the_original_manifest_restores_every_key(
     let data = json!({
         "replicas": 2,
         "resources": { "limits": { "memory": "128Mi" } },
+        "memory": { "maxMemoryPercent": 50 },
         "storage": { "size": "256Mi", "keepAfterDeletion": true },
     });
     let spec = json!({

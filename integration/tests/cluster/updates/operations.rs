@@ -31,6 +31,7 @@ parameters: { expansion: offline }
 fn sized(cpu: &str, memory: &str, volume: &str) -> Value {
     json!({ "pipeline": {
         "resources": { "requests": { "cpu": cpu }, "limits": { "memory": memory } },
+        "memory": { "maxMemoryPercent": 50 },
         "storage": { "size": volume, "keepAfterDeletion": false },
     } })
 }

@@ -34,7 +34,7 @@ pub(super) struct Server {
     pod: String,
     pub(super) needs_login: bool,
     pub(super) has_aof: bool,
-    /// The amount follows the size of the replication backlog.
+    /// The amount depends on the release, and on whether the agents can delay writes.
     pub(super) has_maxmemory: bool,
     pub(super) resources: Value,
 }
