@@ -2,5 +2,6 @@
 
 mod applications;
 mod busy_master;
+mod capacity;
 mod gitops;
 mod memory;
