@@ -1,18 +1,23 @@
 //! The loads that a container with a memory limit has to survive. Runs in the guest.
 
-use std::{fmt::Display, path::Path, process::Command, time::Instant};
+use std::{
+    fmt::Display,
+    path::Path,
+    process::Command,
+    time::{Duration, Instant},
+};
 
-use anyhow::{Result, ensure};
+use anyhow::{Context as _, Result, ensure};
 use duke_testkit::wire::{Wire, command};
 
-use super::container::{CGROUPS, Container, ask, connect};
+use super::container::{CGROUPS, Container, ask, connect, delayed_seconds};
 use crate::progress::print;
 
 type Case = fn(&Container) -> Result<()>;
 
 /// Hides the cgroup from the agent, to show that the kernel does kill such a container.
 const UNGUARDED: &str = "unguarded";
-pub(super) const CASES: [(&str, Case); 8] = [
+pub(super) const CASES: [(&str, Case); 9] = [
     (UNGUARDED, unguarded),
     ("slow-readers", slow_readers),
     ("slow-subscribers", slow_subscribers),
@@ -20,6 +25,7 @@ pub(super) const CASES: [(&str, Case); 8] = [
     ("fitting-script", fitting_script),
     ("huge-broadcast", huge_broadcast),
     ("growing-fork", growing_fork),
+    ("paced-forks", paced_forks),
     ("churn", churn),
 ];
 
@@ -28,6 +34,11 @@ const ALLOCATE: &str =
     "local all, mb = {}, ('v'):rep(1024):rep(1024) for i = 1, ARGV[1] do all[i] = i .. mb end";
 /// Writes values of 96 KiB to the keys from `ARGV[1]` to `ARGV[2]`.
 const WRITE: &str = "local value = ('v'):rep(98):rep(1000) for i = ARGV[1], ARGV[2] do redis.call('SET', i, value) end";
+/// Writes values of 1 KB to `ARGV[2]` keys. It takes steps of `ARGV[3]` from step `ARGV[1]` on, and wraps around at `ARGV[4]`.
+const SCATTER: &str = "local value = ('v'):rep(1000) \
+    for i = ARGV[1], ARGV[1] + ARGV[2] - 1 do redis.call('SET', i * ARGV[3] % ARGV[4], value) end";
+/// A fork that takes longer counts as hung.
+const FORK_TIMEOUT: Duration = Duration::from_mins(2);
 const EXITED: &str = "the server exited";
 const SHEDDING: &str = "socket buffers are filling";
 
@@ -198,6 +209,7 @@ fn huge_broadcast(container: &Container) -> Result<()> {
     container.wait_until_ready()
 }
 
+/// The agent cannot delay the writes of one script, so it has to stop the fork.
 fn growing_fork(container: &Container) -> Result<()> {
     ask(&[
         "CONFIG",
@@ -215,6 +227,75 @@ fn growing_fork(container: &Container) -> Result<()> {
     })?;
     ensure!(ask(&["DBSIZE"])? == "1500");
     Ok(())
+}
+
+/// A server with the default `maxmemory` of its limit is full, and forks under uniform overwrites.
+fn paced_forks(container: &Container) -> Result<()> {
+    let settings = "CONFIG SET maxmemory 178mb appendonly yes auto-aof-rewrite-percentage 0 rdb-key-save-delay -10";
+    ask(&settings.split(' ').collect::<Vec<_>>())?;
+    container.wait_for("the AOF", || Ok(info("aof_rewrite_in_progress")? == 0))?;
+    let mut keys = 0_u64;
+    while info("used_memory")?.saturating_sub(info("mem_not_counted_for_evict")?) < 176 << 20 {
+        ask(&[
+            "EVAL",
+            SCATTER,
+            "0",
+            &keys.to_string(),
+            "500",
+            "1",
+            "1000000",
+        ])?;
+        keys += 500;
+    }
+    print(&format!("  {keys} keys: {}", container.memory()));
+    let (mut writer, mut step, keys) = (connect()?, 0_u64, keys.to_string());
+    for (fork, is_running) in [
+        ("BGSAVE", "rdb_bgsave_in_progress"),
+        ("BGREWRITEAOF", "aof_rewrite_in_progress"),
+    ] {
+        let start = Instant::now();
+        ask(&[fork])?;
+        while info(is_running)? == 1 {
+            ensure!(start.elapsed() < FORK_TIMEOUT, "{fork} does not end");
+            for _ in 0..5 {
+                // A full server may refuse the write.
+                writer.raw(&[
+                    "EVAL",
+                    SCATTER,
+                    "0",
+                    &step.to_string(),
+                    "100",
+                    "7919",
+                    &keys,
+                ])?;
+                step += 100;
+            }
+        }
+        print(&format!("  {fork}: {} s", start.elapsed().as_secs()));
+    }
+    let (delayed, report) = (delayed_seconds()?, ask(&["INFO"])?);
+    print(&format!("  {step} writes, delayed for {delayed:.1} s"));
+    ensure!(ask(&["DBSIZE"])? == keys, "keys are missing");
+    // A write pause can hang this server's clients, so the agent stops its forks instead.
+    if report.lines().any(|it| it == "valkey_version:9.1.0") {
+        ensure!(delayed <= 0.0, "the agent delayed writes");
+        ensure!(!container.log().contains(EXITED), "the server was killed");
+        return Ok(());
+    }
+    ensure!(delayed > 0.0, "the agent delayed no write");
+    let results = ["rdb_last_bgsave_status:ok", "aof_last_bgrewrite_status:ok"];
+    ensure!(results.iter().all(|it| report.contains(it)), "{report}");
+    no_guard_acted(container)
+}
+
+/// A numeric field of the server's `INFO`.
+fn info(field: &str) -> Result<u64> {
+    let report = ask(&["INFO", "memory", "persistence"])?;
+    let mut lines = report.lines();
+    let value = lines.find_map(|line| line.strip_prefix(field)?.strip_prefix(':'));
+    Ok(value
+        .with_context(|| format!("INFO has no {field}"))?
+        .parse()?)
 }
 
 /// A full cache replaces a third of its keys during each snapshot, and its AOF fills the page cache.

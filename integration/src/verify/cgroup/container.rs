@@ -11,7 +11,7 @@ use std::{
 };
 
 use anyhow::{Context, Result, ensure};
-use duke_testkit::wire::{Wire, texts};
+use duke_testkit::wire::{Wire, http_get, texts};
 use tempfile::TempDir;
 
 pub(super) const AGENT: &str = "/bin/duke-agent";
@@ -25,7 +25,8 @@ busy-reply-threshold 60000
 maxmemory 128mb
 maxmemory-clients 30mb
 client-output-buffer-limit normal 30mb 0 0
-user agent on >secret +ping +info +role +config|get +config|set +client|kill +client|list +client|no-evict +acl|list
+user agent on >secret +ping +info +role +config|get +config|set +client|kill +client|list +client|no-evict +acl|list \
++client|pause +memory|purge
 ";
 
 #[derive(Debug)]
@@ -144,6 +145,14 @@ pub(super) fn connect() -> Result<Wire> {
 /// Sends one command on a new connection, and returns its reply as text.
 pub(super) fn ask(words: &[&str]) -> Result<String> {
     Ok(texts(&connect()?.ask(words)?).join(" "))
+}
+
+/// For how many seconds the agent has delayed writes.
+pub(super) fn delayed_seconds() -> Result<f64> {
+    let page = http_get(SocketAddr::from((Ipv4Addr::LOCALHOST, 26381)), "/metrics");
+    let name = "duke_agent_writes_delayed_seconds_total ";
+    let value = page.lines().find_map(|line| line.strip_prefix(name));
+    Ok(value.context("the agent reports no delay")?.parse()?)
 }
 
 fn connect_to(port: u16) -> Result<Wire> {
