@@ -1,5 +1,6 @@
 //! `cargo testbed measure`: runs the benchmarks behind `docs/measurements.md`, one at a time, and rewrites the page.
 
+mod capacity;
 mod clients;
 mod creation;
 mod failover;
@@ -61,6 +62,7 @@ enum Subject {
     Clients,
     Tls,
     Load,
+    Capacity,
     Creation,
     OnePod,
     Promotion,
@@ -91,6 +93,7 @@ impl Subject {
                 | Self::Clients
                 | Self::Tls
                 | Self::Load
+                | Self::Capacity
                 | Self::Creation
                 | Self::OnePod
                 | Self::Promotion
@@ -236,6 +239,7 @@ async fn measure(
         Subject::Clients => vec![Box::pin(clients::of_pipeline(&pods().await?, samples)).await?],
         Subject::Tls => vec![Box::pin(tls::measure(&pods().await?, samples)).await?],
         Subject::Load => vec![Box::pin(load::measure(&pods().await?, megabytes, samples)).await?],
+        Subject::Capacity => vec![Box::pin(capacity::measure(&pods().await?, setup)).await?],
         Subject::Creation => vec![Box::pin(creation::measure(&pods().await?, samples)).await?],
         Subject::OnePod => vec![Box::pin(one_pod::measure(&pods().await?, samples)).await?],
         Subject::Promotion => vec![Box::pin(promotion::measure(&pods().await?, samples)).await?],

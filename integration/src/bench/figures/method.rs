@@ -29,6 +29,14 @@ pub(super) const fn of(subject: Subject) -> &'static str {
              included a reconnect, and losses count in whole batches. The group is in sync when both replicas are within 5 MB of \
              the master. That and each container's anonymous memory are sampled every 0.5 s. Each row has up to three samples."
         }
+        Subject::Capacity => {
+            "Two Redis 7.2 pods without persistence are filled to 99% of `maxmemory` with incompressible 1 KB values. *Data* is the \
+             master's used memory without replication buffers, as a share of the limit. The replica's pod is then replaced, while \
+             one client overwrites all keys evenly, targeting 10,000 a second in batches of 5 ms. The full sync is timed to 0.1 s, \
+             until the replica has loaded it. *Slowest write* is the longest time without an acknowledged batch. *Half share* sets \
+             `maxMemoryPercent: 50`, and the plain StatefulSet has `maxmemory` at 75%. Rows have up to three samples, and times \
+             come from those without an OOM kill."
+        }
         Subject::Creation => {
             "From the creation of a Pipeline until it is `Ready`, with its images on the nodes. The bare pods are six Redis \
              servers without an operator, probes or TLS. Three of them have a PVC if the Pipeline has PVCs."
