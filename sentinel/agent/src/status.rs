@@ -28,6 +28,7 @@ pub(crate) enum Kind {
     DiskFull,
     ForkStopped,
     MasterAtMaxClients,
+    MaxMemoryLowered,
     OutOfMemory,
     OutputBufferOverrun,
     ScriptsFlushed,
@@ -38,12 +39,13 @@ pub(crate) enum Kind {
 }
 
 impl Kind {
-    const ALL: [Self; 12] = [
+    const ALL: [Self; 13] = [
         Self::ClientDisconnected,
         Self::DataSetAside,
         Self::DiskFull,
         Self::ForkStopped,
         Self::MasterAtMaxClients,
+        Self::MaxMemoryLowered,
         Self::OutOfMemory,
         Self::OutputBufferOverrun,
         Self::ScriptsFlushed,

@@ -7,7 +7,7 @@ mod pauses;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 use tracing::debug;
 
 use self::fragmentation::Fragmentation;
@@ -23,6 +23,8 @@ const IDLE_PERIOD: Duration = Duration::from_secs(1);
 const LAG_MAX: u64 = 3;
 /// A replica that is less far behind, in bytes, has caught up.
 const CAUGHT_UP: u64 = 1 << 20;
+/// How long after its full sync a replica counts as catching up.
+const CATCH_UP: Duration = Duration::from_secs(30);
 const INFO: [&str; 5] = ["INFO", "server", "memory", "persistence", "replication"];
 
 /// A reply to [`INFO`].
@@ -49,17 +51,16 @@ impl Info<'_> {
 
     /// Whether the master buffers writes for a replica in a full sync. That lasts until the replica has caught up.
     fn is_syncing(self, was_syncing: bool) -> bool {
-        let replicas = || {
-            let lines = self.0.lines().filter(|it| it.starts_with("slave"));
-            lines.filter_map(|line| {
-                let number = |name| line.split(',').find_map(|it| it.strip_prefix(name));
-                let number = |name| number(name)?.trim().parse::<u64>().ok();
-                number("offset=").zip(number("lag="))
-            })
+        let replicas = || self.0.lines().filter(|it| it.contains(",state="));
+        let is_responsive = |line: &str| {
+            let lag = line.split(',').find_map(|it| it.strip_prefix("lag="));
+            lag.and_then(|it| it.trim().parse().ok()) <= Some(LAG_MAX)
         };
+        // A replica acknowledges no offset while it loads. A mover, which has no port, never does.
+        let is_loading = |line: &str| line.contains(",offset=0,") && !line.contains(",port=0,");
         let is_behind = was_syncing && self.replica_buffers() > CAUGHT_UP;
-        replicas().all(|(_, lag)| lag <= LAG_MAX)
-            && replicas().any(|(offset, _)| offset == 0 || is_behind)
+        replicas().all(is_responsive)
+            && replicas().any(|it| is_behind || is_loading(it) || !it.contains(",state=online,"))
     }
 }
 
@@ -75,7 +76,7 @@ impl Relief {
         let memory = &self.supervisor.memory;
         let mut readings = memory.reading.subscribe();
         let (mut fragmentation, mut is_syncing) = (Fragmentation::default(), false);
-        let mut prepared = None;
+        let (mut prepared, mut synced, mut was_busy) = (None, None, false);
         loop {
             let reply = self.server.order(&INFO).await.ok();
             let text = reply.as_ref().and_then(|it| it.as_text());
@@ -94,13 +95,23 @@ impl Relief {
             }
             is_syncing = info.is_syncing(is_syncing);
             let is_fragmented = fragmentation.relieve(self, info, reading.limit).await;
+            if info.number("master_sync_in_progress") > 0 {
+                synced = Some(Instant::now());
+            }
+            let is_replica = field(info.0, "role") != Some("master");
             let percent = field(info.0, "current_fork_perc").and_then(|it| it.parse().ok());
             memory.set_activity(Activity {
                 needs_pacing: is_syncing || is_fragmented,
+                is_catching_up: is_replica && synced.is_some_and(|it| it.elapsed() < CATCH_UP),
                 fork_progress: percent.unwrap_or(0.0) / 100.0,
             });
             if reading.is_exhausted && info.replica_buffers() > reading.limit / 64 {
-                self.disconnect_replica(info.replica_buffers()).await;
+                self.disconnect_replica(reading.limit / 64).await;
+            }
+            let is_busy = reading.has_fork || is_syncing || reading.is_exhausted;
+            // The buffers of this work would take the room of the next fork.
+            if std::mem::replace(&mut was_busy, is_busy) && !is_busy && reading.is_near() {
+                self.purge().await;
             }
             sleep(PERIOD).await;
             if !(reading.has_fork || is_syncing) {
@@ -136,11 +147,12 @@ impl Relief {
             .is_ok()
     }
 
-    /// Disconnects the replica that is furthest behind, before its `buffer` gets the master killed.
-    async fn disconnect_replica(&self, buffer: u64) -> Option<()> {
+    /// Disconnects the replica that is furthest behind, by more than `least` bytes, before its buffer gets the master killed.
+    async fn disconnect_replica(&self, least: u64) -> Option<()> {
         let request = ["CLIENT", "LIST", "TYPE", "replica"];
         let reply = self.server.order(&request).await.ok()?;
-        let id = furthest_behind(str::from_utf8(reply.as_text()?).ok()?)?;
+        let found = furthest_behind(str::from_utf8(reply.as_text()?).ok()?);
+        let (buffer, id) = found.filter(|(buffer, _)| *buffer > least)?;
         let request = ["CLIENT", "KILL", "ID", id];
         self.server.order(&request).await.ok()?;
         let detail = format!(
@@ -148,7 +160,6 @@ impl Relief {
             buffer >> 20
         );
         self.status.record(Kind::OutputBufferOverrun, detail);
-        self.purge().await;
         Some(())
     }
 
@@ -160,13 +171,13 @@ impl Relief {
     }
 }
 
-/// The ID of the client with the largest output buffer in a `CLIENT LIST`.
-fn furthest_behind(clients: &str) -> Option<&str> {
+/// The largest output buffer in a `CLIENT LIST`, and the ID of its client.
+fn furthest_behind(clients: &str) -> Option<(u64, &str)> {
     fn value<'a>(line: &'a str, name: &str) -> Option<&'a str> {
         line.split(' ').find_map(|it| it.strip_prefix(name))
     }
-    let size = |line: &&str| value(line, "omem=")?.parse::<u64>().ok();
-    value(clients.lines().max_by_key(size)?, "id=")
+    let read = |line| Some((value(line, "omem=")?.parse().ok()?, value(line, "id=")?));
+    clients.lines().filter_map(read).max()
 }
 
 #[cfg(test)]
@@ -181,6 +192,7 @@ mod tests {
             ("online,offset=0,lag=1", 9 << 20, true, true),
             ("online,offset=5,lag=1", 9 << 20, false, true),
             ("online,offset=9,lag=0", 0, false, false),
+            ("online,port=0,offset=0,lag=0", 0, false, false),
             ("online,offset=0,lag=8", 9 << 20, false, false),
             ("online,offset=5,lag=8", 9 << 20, false, false),
         ] {
@@ -195,7 +207,7 @@ mod tests {
     #[test]
     fn the_replica_with_the_largest_buffer_is_furthest_behind() {
         let clients = "id=4 omem=900 tot-mem=9999\nid=7 omem=12000 tot-mem=1\nid=9 omem=0\n";
-        assert_eq!(furthest_behind(clients), Some("7"));
+        assert_eq!(furthest_behind(clients), Some((12_000, "7")));
         assert_eq!(furthest_behind(""), None);
     }
 }

@@ -15,11 +15,12 @@ use std::{io, thread};
 
 use rustix::process::Signal;
 use tokio::sync::watch;
+use tracing::info;
 
 use self::cgroup::{Cgroup, Usage};
 use self::policy::{Action, Policy};
 use super::child::Child;
-use super::process::Family;
+use super::process::{Family, Process};
 use crate::status::{Kind, Status};
 
 /// How often a container without a limit is checked for one. An in-place resize can add it.
@@ -39,11 +40,19 @@ pub(crate) struct Reading {
     pub(crate) is_exhausted: bool,
 }
 
+impl Reading {
+    pub(crate) const fn is_near(self) -> bool {
+        self.used > 0
+    }
+}
+
 /// What the server reports of work that takes memory for a time.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Activity {
     /// Whether writes are paced without a fork too, so that a full sync or defragmentation can end.
     pub(crate) needs_pacing: bool,
+    /// Whether a replica may still be applying the writes that its master buffered during a full sync. No delay slows those.
+    pub(crate) is_catching_up: bool,
     /// The share of its work that the fork has done.
     pub(crate) fork_progress: f64,
 }
@@ -157,6 +166,7 @@ impl Memory {
             let resident = family.as_ref().map_or(0, |it| it.resident_bytes);
             let (now, activity) = (start.elapsed(), *self.activity());
             let action = policy.decide(now, usage, pid, resident);
+            let action = action.or_else(|| policy.postpone(now, usage, activity));
             let delayed_until = policy.pace(now, usage, activity);
             pause = policy.pause(usage);
             self.publish(Reading {
@@ -171,12 +181,7 @@ impl Memory {
                 is_exhausted: fork.is_none() && policy::is_exhausted(usage),
             });
             match (action, fork) {
-                (Some(Action::StopFork), Some(fork)) if fork.is_alive() => {
-                    // The server does not count SIGUSR1 as a failed save, so it keeps accepting writes.
-                    fork.signal(Signal::USR1);
-                    let action = "stopped a snapshot, AOF rewrite, full sync or other fork";
-                    self.record(Kind::ForkStopped, action, usage);
-                }
+                (Some(Action::StopFork), Some(fork)) => self.stop(fork, usage, activity),
                 (Some(Action::KillServer), _)
                     if guard.may_kill.load(Ordering::SeqCst) && cgroup.is_limit_fatal() =>
                 {
@@ -186,6 +191,20 @@ impl Memory {
                 }
                 _ => {}
             }
+        }
+    }
+
+    fn stop(&self, fork: &Process, usage: Usage, activity: Activity) {
+        if !fork.is_alive() {
+            return;
+        }
+        // The server does not count SIGUSR1 as a failed save, so it keeps accepting writes.
+        fork.signal(Signal::USR1);
+        if activity.is_catching_up {
+            info!("stopped a fork until the replica has caught up with its master");
+        } else {
+            let action = "stopped a snapshot, AOF rewrite, full sync or other fork";
+            self.record(Kind::ForkStopped, action, usage);
         }
     }
 

@@ -3,9 +3,10 @@
 //! The agent purges unused pages first, then turns on active defragmentation. If memory still grows, or the server was built
 //! without that feature, it lowers `maxmemory` until there is room again.
 
-use tracing::{info, warn};
+use tracing::info;
 
 use super::{Info, Relief};
+use crate::status::Kind;
 
 const MIB: u64 = 1 << 20;
 /// A server without fragmentation has less resident memory than this beyond its allocations, or a sixteenth of the limit.
@@ -22,9 +23,9 @@ const EFFORT: [(&str, &str); 4] = [
 type Level = u64;
 const RELIEVED: Level = 25;
 const DEFRAGMENT: Level = 33;
-/// Between these two, `maxmemory` falls to nothing.
-const LOWER: Level = 50;
-const EMPTY: Level = 85;
+/// Between these two, `maxmemory` falls to nothing. It falls slowly at first, because a little less data usually ends the growth.
+const LOWER: Level = 60;
+const EMPTY: Level = 90;
 
 /// What the agent has changed in one process of the server.
 #[derive(Debug, Default)]
@@ -75,10 +76,13 @@ impl Fragmentation {
             return;
         }
         self.configured = (desired != configured).then_some(configured);
-        match (remembered, self.configured) {
-            (None, _) => warn!("lowering maxmemory, because fragmentation fills the memory limit"),
-            (_, None) => info!("restored maxmemory"),
-            _ => {}
+        if remembered.is_none() {
+            let detail = "lowered maxmemory, because fragmentation fills the memory limit";
+            relief
+                .status
+                .record(Kind::MaxMemoryLowered, detail.to_owned());
+        } else if self.configured.is_none() {
+            info!("restored maxmemory");
         }
     }
 }
@@ -117,7 +121,8 @@ fn level(info: Info<'_>, limit: u64) -> Level {
 ///
 /// It is one byte above a whole mebibyte. The operator recognises that, and does not set the configured value again.
 fn lowered(configured: u64, level: Level) -> Option<u64> {
-    let share = configured / (EMPTY - LOWER) * EMPTY.saturating_sub(level);
+    let excess = level.clamp(LOWER, EMPTY) - LOWER;
+    let share = configured - configured / (EMPTY - LOWER).pow(2) * excess.pow(2);
     let size = (share / MIB).max(1) * MIB + 1;
     (level > LOWER && size < configured).then_some(size)
 }
@@ -139,7 +144,7 @@ mod tests {
             (150, 390, 0, (0, None)),
             (402, 440, 0, (36, None)),
             (462, 500, 60, (36, None)),
-            (402, 475, 0, (67, Some(206))),
+            (402, 475, 0, (67, Some(380))),
             (100, 505, 0, (93, Some(1))),
         ] {
             let [used, resident, buffers] = [used, resident, buffers].map(|it| it * MIB);

@@ -23,6 +23,8 @@ use crate::supervisor::{Memory, Reading};
 /// The longest single pause. A longer delay renews it, so that writes resume soon after the fork or the agent ends.
 const PAUSE_MAX: Duration = Duration::from_millis(30);
 const RENEWAL: Duration = Duration::from_millis(10);
+/// For how long writes wait again right after a delay, while the guard measures what the waiting ones have used.
+const STEP: Duration = Duration::from_millis(4);
 const RETRY: Duration = Duration::from_millis(100);
 /// The first release of each affected Valkey series that resumes a pipelining client after a pause.
 const VALKEY_FIXES: [(&str, u32); 2] = [("9.0.", 6), ("9.1.", 2)];
@@ -52,11 +54,27 @@ impl Master<'_> {
         Ok(text.unwrap_or_default().into_owned())
     }
 
-    /// The server keeps the later end if it is paused already.
-    async fn pause(&mut self, time: Duration) -> Result<(), LinkError> {
+    /// Returns the end of the pause. The server keeps a later end if it is paused already.
+    async fn pause(&mut self, time: Duration) -> Result<Instant, LinkError> {
         let milliseconds = time.as_micros().div_ceil(1000).to_string();
         let request = ["CLIENT", "PAUSE", &milliseconds, "WRITE"];
-        self.order(&request).await.map(drop)
+        self.order(&request).await?;
+        Ok(Instant::now() + time)
+    }
+
+    /// Has the server notice the `end` of a pause, which its timer would do up to 100 ms later.
+    async fn resume_at(&mut self, end: Instant) -> Result<(), LinkError> {
+        sleep_until(end + Duration::from_millis(1)).await;
+        self.pause(Duration::ZERO).await.map(drop)
+    }
+
+    /// Whether the server's clients survive a pause. Fails if another server is no longer the master.
+    async fn may_pause(&mut self) -> Result<bool, LinkError> {
+        let info = self.order(&["INFO", "server", "replication"]).await?;
+        if matches!(self, Self::Other(_)) && field(&info, "role") != Some("master") {
+            return Err(LinkError::Closed);
+        }
+        Ok(!hangs_clients(&info))
     }
 }
 
@@ -79,12 +97,13 @@ impl Pauses {
     /// Carries out the guard's delays until pacing ends.
     async fn delay_writes(&self, memory: &Memory) -> Result<(), LinkError> {
         let mut master = self.master().await?;
-        let may_pause = !hangs_clients(&master.order(&["INFO", "server"]).await?);
+        let may_pause = master.may_pause().await?;
         let mut readings = memory.reading.subscribe();
         let left = |reading: &Reading| {
             let end = Instant::from_std(reading.delayed_until.filter(|_| may_pause)?);
             end.checked_duration_since(Instant::now())
         };
+        let current = || *memory.reading.borrow();
         loop {
             let is_due = |it: &Reading| it.delayed_until.is_none() || left(it).is_some();
             let due = readings.wait_for(is_due).await.map(|it| *it);
@@ -92,18 +111,20 @@ impl Pauses {
                 return Ok(());
             };
             // A later delay does not extend this one, so that waiting writes run between the two.
-            let remaining = || left(&due).min(left(&memory.reading.borrow()));
-            let mut end = Instant::now();
-            while let Some(time) = remaining() {
-                let began = Instant::now();
-                master.pause(time.min(PAUSE_MAX)).await?;
-                end = Instant::now() + time.min(PAUSE_MAX);
-                sleep(if time > PAUSE_MAX { RENEWAL } else { time }).await;
-                self.status.memory.add_delay(began.elapsed());
+            let (began, mut end) = (Instant::now(), Instant::now());
+            while let Some(time) = left(&due).min(left(&current())) {
+                end = master.pause(time.min(PAUSE_MAX)).await?;
+                sleep(RENEWAL.min(time)).await;
             }
-            sleep_until(end).await;
-            // The server would otherwise notice the end at its next timer, up to 100 ms later.
-            master.pause(Duration::ZERO).await?;
+            master.resume_at(end).await?;
+            // A pipelining client could use megabytes before the guard's next delay arrives.
+            end = master.pause(STEP).await?;
+            master.may_pause().await?;
+            sleep_until(end - STEP / 2).await;
+            if left(&current()).is_none() {
+                master.resume_at(end).await?;
+            }
+            self.status.memory.add_delay(began.elapsed());
         }
     }
 

@@ -20,9 +20,13 @@ const UNPACED_SHARE: f64 = 0.75;
 const FIRST_SHARE: f64 = 0.2;
 /// The assumed speed of work that has reported no progress, in used bytes per second.
 const ASSUMED_SPEED: f64 = 160.0 * MIB;
+/// The seconds that such work is assumed to take beyond that. A fork first reports its progress after a second.
+const ASSUMED_START: f64 = 1.5;
+/// What the writes between two delays can use, in bytes. So much is kept free below the point at which work is stopped.
+const STEP_MAX: f64 = 6.0 * MIB;
 /// The lowest rate, in bytes per second. Work that stalls therefore reaches the limit, and is stopped there.
-const RATE_MIN: f64 = MIB;
-/// The longest delay while all of the free memory is left, in seconds. It grows as that shrinks.
+const RATE_MIN: f64 = 2.0 * MIB;
+/// The longest first delay, in seconds. The guard notices a fork late, and the writes until then are not made up for.
 const DELAY_FIRST: f64 = 0.04;
 /// The longest delay, in seconds. It is below the default timeouts of client libraries.
 const DELAY_MAX: f64 = 1.0;
@@ -43,31 +47,28 @@ pub(super) struct Pace {
     ceiling: f64,
     /// The use that is allowed now.
     line: f64,
-    /// The free memory at the beginning.
-    room: f64,
     began: f64,
     sampled: f64,
     expected_end: f64,
     /// The first and the latest progress.
     progress: (f64, f64),
-    delayed_until: f64,
+    delayed_until: Option<f64>,
 }
 
 impl Pace {
-    /// For work that began at the `first` sample, and has to end below `stop`.
-    pub(super) fn new(first: Sample, stop: u64, limit: u64) -> Self {
+    /// For work that began at the `first` sample, and has to end below `stop`. It takes `least` or longer.
+    pub(super) fn new(first: Sample, least: Duration, stop: u64, limit: u64) -> Self {
         let (began, used, limit) = (first.at.as_secs_f64(), first.used as f64, limit as f64);
-        let ceiling = stop as f64 - limit / 100.0;
+        let ceiling = stop as f64 - (limit / 100.0).max(STEP_MAX);
         let line = (used + (ceiling - used).max(0.0) * FIRST_SHARE).max(limit * UNPACED_SHARE);
         Self {
             ceiling,
             line,
-            room: (ceiling - line).max(MIB),
             began,
             sampled: began,
-            expected_end: began + used / ASSUMED_SPEED,
+            expected_end: began + (ASSUMED_START + used / ASSUMED_SPEED).max(least.as_secs_f64()),
             progress: (first.progress, first.progress),
-            delayed_until: began,
+            delayed_until: None,
         }
     }
 
@@ -90,15 +91,20 @@ impl Pace {
         let rate = (left / horizon.max(DELAY_FIRST)).max(RATE_MIN);
         self.line += rate * (now - self.sampled);
         self.sampled = now;
-        if now < self.delayed_until || used <= self.line {
+        if self.delayed_until.is_some_and(|it| now < it) || used <= self.line {
             return None;
         }
-        let longest = (DELAY_FIRST * (self.room / left.max(1.0)).powi(2)).min(DELAY_MAX);
+        let longest = self.delayed_until.map_or(DELAY_FIRST, |_| DELAY_MAX);
         let delay = ((used - self.line) / rate).min(longest);
         // What this delay does not make up for is taken from the free memory, and lowers the rate.
         self.line = used - rate * delay;
-        self.delayed_until = now + delay;
+        self.delayed_until = Some(now + delay);
         Some(Duration::from_secs_f64(delay))
+    }
+
+    /// For how long the work has been paced.
+    pub(super) fn elapsed(&self) -> Duration {
+        Duration::from_secs_f64(self.sampled - self.began)
     }
 
     /// The bytes that may be used before the next delay.

@@ -44,6 +44,8 @@ struct Pacing {
     fork: Option<i32>,
     pace: Pace,
     delayed_until: Duration,
+    /// The used bytes when that delay began.
+    used_at_delay: u64,
 }
 
 #[derive(Debug, Default)]
@@ -52,6 +54,8 @@ pub(super) struct Policy {
     recent: VecDeque<(Duration, u64)>,
     fork: Option<Fork>,
     pacing: Option<Pacing>,
+    /// How long the last fork had run, if it was stopped. The next one will take longer.
+    stopped_after: Duration,
 }
 
 impl Policy {
@@ -117,6 +121,25 @@ impl Policy {
         (usage.free() < margin && usage.used > previous && is_largest).then_some(Action::KillServer)
     }
 
+    /// Stops the fork of a replica early if delays have no effect yet. A replica rewrites its AOF right after a full sync,
+    /// and repeats that until it succeeds. A fork that began with most of its memory used would delay writes for long.
+    pub(super) fn postpone(
+        &mut self,
+        now: Duration,
+        usage: Usage,
+        activity: Activity,
+    ) -> Option<Action> {
+        let (fork, pacing) = self.fork.as_mut().zip(self.pacing.as_ref())?;
+        let room = usage.limit.saturating_sub(fork.baseline);
+        let is_due = activity.is_catching_up
+            && !fork.is_stopped
+            && pacing.fork == Some(fork.pid)
+            && now < pacing.delayed_until
+            && usage.used > pacing.used_at_delay + room / 8;
+        fork.is_stopped |= is_due;
+        is_due.then_some(Action::StopFork)
+    }
+
     /// Follows [`Self::decide`]. Returns the end of the latest delay, or `None` if writes are not paced.
     pub(super) fn pace(
         &mut self,
@@ -127,6 +150,11 @@ impl Policy {
         let fork = self.fork.as_ref();
         let pid = fork.map(|it| it.pid);
         let is_needed = is_near(usage) && (fork.is_some() || activity.needs_pacing);
+        if let Some((fork, pacing)) = fork.zip(self.pacing.as_ref())
+            && pacing.fork == pid
+        {
+            self.stopped_after = pacing.pace.elapsed() * u32::from(fork.is_stopped);
+        }
         self.pacing.take_if(|it| !is_needed || it.fork != pid);
         if !is_needed {
             return None;
@@ -144,12 +172,18 @@ impl Policy {
             );
             Pacing {
                 fork: pid,
-                pace: Pace::new(Sample { used, ..sample }, stop, usage.limit),
+                pace: Pace::new(
+                    Sample { used, ..sample },
+                    2 * self.stopped_after,
+                    stop,
+                    usage.limit,
+                ),
                 delayed_until: Duration::ZERO,
+                used_at_delay: used,
             }
         });
         if let Some(delay) = pacing.pace.delay(sample) {
-            pacing.delayed_until = now + delay;
+            (pacing.delayed_until, pacing.used_at_delay) = (now + delay, usage.used);
         }
         Some(pacing.delayed_until)
     }

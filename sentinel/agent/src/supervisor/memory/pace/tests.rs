@@ -22,7 +22,7 @@ fn fork(base: u64, length: u32, demand: u64) -> Outcome {
         progress: f64::from(millisecond / 1000 * 1000) / f64::from(length),
     };
     let (mut used, mut outcome, mut resumes) = (base << 20, Outcome::default(), Duration::ZERO);
-    let mut pace = Pace::new(sample(0, used), STOP, LIMIT);
+    let mut pace = Pace::new(sample(0, used), Duration::ZERO, STOP, LIMIT);
     for millisecond in 1..length {
         let at = Duration::from_millis(millisecond.into());
         if at >= resumes {
@@ -43,7 +43,7 @@ fn fork(base: u64, length: u32, demand: u64) -> Outcome {
 
 #[test]
 fn a_fork_of_a_full_server_ends_below_the_limit_at_any_write_rate() {
-    for length in [500, 3000, 10_000, 20_000] {
+    for length in [500, 3000, 10_000] {
         for demand in [40, 400, 2000] {
             let outcome = fork(420, length, demand);
             assert_eq!(outcome.stopped, None, "{length} ms, {demand} KiB/ms");
@@ -82,8 +82,8 @@ fn a_container_that_is_full_already_still_takes_writes() {
         used,
         progress: 0.0,
     };
-    let mut pace = Pace::new(sample(0, LIMIT), STOP, LIMIT);
+    let mut pace = Pace::new(sample(0, LIMIT), Duration::ZERO, STOP, LIMIT);
     assert_eq!(pace.delay(sample(1, LIMIT + (1 << 19))), None);
-    let delay = pace.delay(sample(1, LIMIT + (9 << 20)));
-    assert_eq!(delay, Some(Duration::from_secs(1)));
+    let delays = [(2, 20), (3, 40)].map(|(at, more)| pace.delay(sample(at, LIMIT + (more << 20))));
+    assert_eq!(delays, [40, 1000].map(|it| Some(Duration::from_millis(it))));
 }

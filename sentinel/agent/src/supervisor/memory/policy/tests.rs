@@ -187,3 +187,25 @@ fn writes_are_paced_only_while_work_takes_memory_near_the_limit() {
         assert_eq!(delayed_until.map(|it| it > now), expected, "{name}");
     }
 }
+
+#[test]
+fn a_replica_postpones_its_fork_while_memory_grows_despite_a_delay() {
+    for (is_catching_up, last, expected) in [
+        (true, 222, Some(StopFork)),
+        (true, 214, None),
+        (false, 222, None),
+    ] {
+        let activity = Activity {
+            is_catching_up,
+            ..Activity::default()
+        };
+        let (mut policy, mut now, mut action) = (Policy::default(), Duration::ZERO, None);
+        for used in [200, 212, last] {
+            now += Duration::from_millis(10);
+            policy.decide(now, usage(used, 0), Some(7), 0);
+            action = policy.postpone(now, usage(used, 0), activity);
+            policy.pace(now, usage(used, 0), activity);
+        }
+        assert_eq!(action, expected, "{last} MiB");
+    }
+}
