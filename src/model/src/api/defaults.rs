@@ -111,9 +111,9 @@ impl Record {
     }
 }
 
-/// A volume holds an AOF, its rewrite and a snapshot.
+/// A volume holds the base of an AOF, as much again of later writes, their rewrite and a snapshot.
 fn volume_for(memory: u64) -> u64 {
-    memory.saturating_mul(3)
+    memory.saturating_mul(4)
 }
 
 fn gibibytes(size: u64) -> String {

@@ -333,7 +333,7 @@ pub struct DataSpec {
     #[x_kube(validation = rule::grace_period())]
     pub termination_grace_period_seconds: Option<i64>,
 
-    /// Storage for the data directory. Defaults to one PVC per data pod, of three times the memory limit at creation, rounded up
+    /// Storage for the data directory. Defaults to one PVC per data pod, of four times the memory limit at creation, rounded up
     /// to whole GiB. A group with PVCs keeps an AOF unless it sets `appendonly`. A cache, which is a group created with an
     /// `allkeys-*` policy, gets neither by default.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -95,7 +95,7 @@ fn a_default_follows_what_the_spec_says() {
         (
             data(json!({ "resources": { "limits": { "memory": "4Gi" } } })),
             size,
-            Some("12Gi"),
+            Some("16Gi"),
         ),
         (
             data(json!({ "resources": { "limits": { "memory": "4Gi" } } })),
@@ -159,11 +159,11 @@ fn removing_a_field_gives_up_no_protection() {
 fn a_default_volume_may_grow_with_the_memory() {
     let limit = |size: &str| json!({ "resources": { "limits": { "memory": size } } });
     for (now, bound) in [
-        (json!({ "pipeline": limit("600Mi") }), None),
-        (json!({ "pipeline": limit("4Gi") }), Some("12Gi")),
+        (json!({ "pipeline": limit("500Mi") }), None),
+        (json!({ "pipeline": limit("4Gi") }), Some("16Gi")),
         (
             json!({ "maintenance": { "growTo": { "memory": "8Gi" } } }),
-            Some("24Gi"),
+            Some("32Gi"),
         ),
         (
             json!({ "pipeline": limit("4Gi"), "maintenance": { "growTo": { "storage": "3Gi" } } }),
