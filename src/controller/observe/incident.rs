@@ -39,6 +39,8 @@ pub(crate) enum Incident {
     OutOfMemory,
     /// The agent stopped a fork just below the memory limit.
     ForkStopped,
+    /// The agent lowered `maxmemory` against fragmentation.
+    MaxMemoryLowered,
     /// The agent moved a damaged AOF or RDB file aside.
     DataSetAside,
     /// The server disconnected a client at a buffer limit.

@@ -10,14 +10,11 @@ use duke_core::settings::{Durability, WITNESSES};
 pub use self::outcome::Settings;
 use super::config_file;
 use crate::{
-    api::directive::{default_value, is_same},
+    api::directive::default_value,
     controller::{
         observe::DataPod,
         plan::{
-            input::{
-                sizing::{MAX_MEMORY, is_lowered_by_agent},
-                view::GroupView,
-            },
+            input::{sizing::is_applied, view::GroupView},
             step::{Action, DukeCommand, ServerCommand, Step},
         },
         state::{Attempt, Outcomes, Setting},
@@ -69,12 +66,6 @@ pub fn settle(now: &GroupView<'_>, outcomes: &Outcomes) -> Settings {
     desired.extend(witnesses.map(|count| (WITNESSES.to_owned(), count.to_string())));
     settings.steps.extend(tell_dukes(now, &desired));
     settings
-}
-
-/// Whether a server that `reported` a value needs no request for the `desired` one.
-fn is_applied(directive: &str, desired: &str, reported: &str) -> bool {
-    is_same(directive, desired, reported)
-        || (directive == MAX_MEMORY && is_lowered_by_agent(desired, reported))
 }
 
 /// The last attempt to set a directive on this server process.

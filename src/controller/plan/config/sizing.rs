@@ -119,7 +119,7 @@ impl Sizing {
         Self {
             is_managed,
             is_paced: request.is_paced,
-            clients: ClientLimits::of(now, request, budget.limit, is_unlimited),
+            clients: ClientLimits::of(now, request, &budget, is_unlimited),
             max_memory,
             backlog: (is_managed && request.leaves(BACKLOG)).then_some(backlog),
             replica_buffer: request.leaves(BUFFERS).then_some(buffer),
@@ -355,6 +355,18 @@ fn safe_max_memory(now: &GroupView<'_>, request: &Request, derived: u64) -> Opti
     let Some(limit) = requested.filter(|_| usage.evicts_any_key()) else {
         return present;
     };
+    // Another image or durability lowers the default share, but does not ask for fewer keys.
+    let has_default = [false, true].into_iter().any(|has_gate| {
+        let paced = Request {
+            is_paced: true,
+            has_gate,
+            ..request.clone()
+        };
+        paced.max_memory(limit) == present
+    });
+    if has_default {
+        return present;
+    }
     let is_edited = request.sets_share() && now.observed.spec_generation > Some(1);
     if !is_recreated(now) || is_edited || is_lowered(pod, limit) {
         return Some(derived);

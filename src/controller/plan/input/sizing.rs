@@ -3,7 +3,7 @@
 use crate::{
     api::{
         MemorySpec,
-        directive::value::size,
+        directive::{is_same, value::size},
         gate::Limits,
         quantity,
         resolved::{Data, Storage},
@@ -45,6 +45,7 @@ const FAST_SYNC_LIMIT: u64 = 512 * MIB;
 
 /// The parts of the spec that decide whether and how the data fits into new pods. Sizes are in bytes.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 pub(crate) struct Request {
     /// The server's image.
     pub(crate) image: String,
@@ -140,11 +141,15 @@ impl Request {
     }
 }
 
-/// Whether the agent has lowered a server's `maxmemory` from the `desired` one against fragmentation. It marks such a value
-/// with an extra byte, and restores the configured one itself.
-pub(crate) fn is_lowered_by_agent(desired: &str, present: &str) -> bool {
+/// Whether a server that has a `present` value needs no request for the `desired` one.
+///
+/// The agent may have lowered `maxmemory` against fragmentation. It marks such a value with an extra byte, and restores the
+/// configured one itself.
+pub(crate) fn is_applied(directive: &str, desired: &str, present: &str) -> bool {
     let sizes = size(desired).zip(size(present));
-    sizes.is_some_and(|(desired, present)| present < desired && present % MIB == 1)
+    let is_lowered =
+        sizes.is_some_and(|(desired, present)| present < desired && present % MIB == 1);
+    is_same(directive, desired, present) || (directive == MAX_MEMORY && is_lowered)
 }
 
 fn disk_limit(data: &Data) -> Option<u64> {

@@ -15,11 +15,14 @@ use k8s_openapi::api::{apps::v1::StatefulSet, core::v1::PodTemplateSpec};
 use kube::ResourceExt as _;
 
 use crate::{
-    api::{ResizePolicy, directive::is_same, label},
+    api::{ResizePolicy, label},
     controller::{
         observe::{DataPod, MainContainer, ResizeFacts},
         plan::{
-            input::view::{GroupView, current_revision},
+            input::{
+                sizing::is_applied,
+                view::{GroupView, current_revision},
+            },
             step::{ApiRequest, Step, Target},
         },
         state::Outcomes,
@@ -160,7 +163,7 @@ fn request(
 ) -> Result<Step, String> {
     if let Some(desired) = now.desired.config.live.get("maxmemory") {
         let present = pod.answer.given().and_then(|it| it.config.get("maxmemory"));
-        if !present.is_some_and(|present| is_same("maxmemory", desired, present)) {
+        if !present.is_some_and(|present| is_applied("maxmemory", desired, present)) {
             let name = &pod.facts.name;
             return Err(format!("{name} must apply maxmemory before it is resized"));
         }

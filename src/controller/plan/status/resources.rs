@@ -182,6 +182,9 @@ fn killed(now: &GroupView<'_>, pod: &DataPod, state: &ReconcileState) -> Finding
     } else if is_recent(age(Incident::ForkStopped)) {
         let what = "had to abort a snapshot, AOF rewrite or full sync at its memory limit";
         (Reason::NoHeadroom, what)
+    } else if is_recent(age(Incident::MaxMemoryLowered)) {
+        let what = "had to lower maxmemory because of memory fragmentation";
+        (Reason::NoHeadroom, what)
     } else {
         return None;
     };

@@ -35,15 +35,18 @@ pub(super) struct Budget {
 }
 
 impl Budget {
+    /// What `maxmemory` leaves of the limit, if the data has most of it because writes are paced.
+    pub(super) fn small_reserve(&self) -> Option<u64> {
+        let (limit, memory) = self.limit.zip(self.max_memory)?;
+        (self.is_paced && memory > limit / 5 * 3).then(|| limit.saturating_sub(memory))
+    }
+
     /// `repl-backlog-size`. It stays at its peak, because a quiet minute says nothing about the next one.
     ///
     /// The backlog counts against `maxmemory`, so it gets an eighth of that at most. Where the data has most of the limit, it
     /// has a fixed share from the start.
     pub(super) fn backlog(&self, before: u64) -> u64 {
-        if let Some((limit, memory)) = self.limit.zip(self.max_memory)
-            && self.is_paced
-            && memory > limit / 5 * 3
-        {
+        if let Some(limit) = self.limit.filter(|_| self.small_reserve().is_some()) {
             return (limit / if self.is_archived { 16 } else { 32 }).max(MIB);
         }
         let most = match self.max_memory.or_else(|| Some(self.limit? / 2)) {

@@ -3,10 +3,10 @@
 //! Servers check `maxmemory` only for writes. Replies, requests, transactions and subscriptions can therefore grow until the
 //! kernel kills the server, and the same clients then kill its successor.
 
-use super::{add, is_new_or_marked, without_class};
+use super::{add, budget::Budget, is_new_or_marked, without_class};
 use crate::controller::plan::input::{
     Requirements,
-    sizing::{BUFFERS, CLIENTS, MIB, Request, TRACKED_KEYS, VALUE_SIZE},
+    sizing::{BUFFERS, CLIENTS, MAX_MEMORY, MIB, Request, TRACKED_KEYS, VALUE_SIZE},
     view::GroupView,
 };
 
@@ -36,11 +36,11 @@ pub(super) struct ClientLimits {
 }
 
 impl ClientLimits {
-    /// `usable` is the memory available to the server. `is_unlimited` says that the running pods have no limit.
+    /// `is_unlimited` says that the running pods have no limit.
     pub(super) fn of(
         now: &GroupView<'_>,
         request: &Request,
-        usable: Option<u64>,
+        budget: &Budget,
         is_unlimited: bool,
     ) -> Self {
         let was_limited = now
@@ -53,8 +53,16 @@ impl ClientLimits {
             || is_unlimited
             || request.clients_percent.is_some();
         let percent = request.clients_percent.unwrap_or(DEFAULT_PERCENT);
+        let usable = budget.limit;
+        // A full server must survive its clients' buffers, or one more value, with the operator's own sizes.
+        let is_default = request.clients_percent.is_none()
+            && request.percent.is_none()
+            && request.leaves(MAX_MEMORY);
+        let reserve = budget.small_reserve().filter(|_| is_default);
+        let most = reserve.map_or(u64::MAX, |it| it / 2 / MIB * MIB);
         let share = usable.filter(|_| is_marked && percent > 0);
-        let Some(share) = share.map(|it| (it / 100 * percent / MIB).max(1) * MIB) else {
+        let Some(share) = share.map(|it| ((it / 100 * percent / MIB).max(1) * MIB).min(most))
+        else {
             return Self {
                 is_marked,
                 is_missing: !is_marked && usable.is_some() && request.leaves(CLIENTS),
@@ -64,7 +72,7 @@ impl ClientLimits {
         let total = request.leaves(CLIENTS).then_some(share);
         let others = [
             // SETRANGE and SETBIT allocate a whole value in one command.
-            (VALUE_SIZE, (2 * share).min(VALUE_SIZE_MAX)),
+            (VALUE_SIZE, (2 * share).min(VALUE_SIZE_MAX).min(most)),
             (
                 TRACKED_KEYS,
                 (share / BYTES_PER_TRACKED_KEY).min(TRACKED_KEYS_MAX),

@@ -83,15 +83,29 @@ fn a_new_group_starts_with_the_larger_share_unless_its_image_hangs_clients() {
 
 #[test]
 fn a_server_that_is_not_paced_lowers_the_share_only_if_the_data_fits() {
-    for (dataset, expected) in [(100, 512), (700, 850)] {
+    for (dataset, policy, expected) in [
+        (100, "noeviction", 512),
+        (700, "noeviction", 850),
+        (700, "allkeys-lru", 850),
+    ] {
         let mut scene = paced();
         let usage = &mut server(&mut scene, 0).usage;
+        usage.policy = policy.to_owned();
         (usage.dataset, usage.counted) = (dataset * MIB, dataset * MIB);
         report(
             &mut scene,
             [Some(true), Some(true), Some(false)].map(possible),
         );
         assert_eq!(max_memory(&mut scene), expected);
+    }
+}
+
+#[test]
+fn clients_and_one_value_fit_beside_the_larger_share() {
+    let mut scene = paced();
+    scene.observed.status.memory.as_mut().unwrap().clients_bytes = Some(1);
+    for directive in ["maxmemory-clients", "proto-max-bulk-len"] {
+        assert_eq!(setting(&mut scene, directive), (87 * MIB).to_string());
     }
 }
 
