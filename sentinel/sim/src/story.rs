@@ -17,6 +17,7 @@
 //! freeze n1 | thaw n1       a process is not run
 //! cut d1 n1 n2 | heal       nothing passes between the first and the others; all cuts end
 //! power-off n1              the machine of n1 and d1 loses power; suspend n1: it is frozen; isolate n1: it is partitioned
+//! pace 30ms n1              its agent delays writes for so long
 //! starve 5s n1              that machine gets a twentieth of a CPU for so long
 //! reset d1 n1 n2            the connections between the first and the others end, with what was on its way
 //! lag 30ms d1               packets to and from a host take so much longer
@@ -226,7 +227,7 @@ impl Story {
             ("bootstrap", []) => self.world.tend_shard(),
             (
                 "cut" | "reset" | "reject" | "lag" | "slow" | "leap" | "bgsave" | "maxmemory"
-                | "starve" | "busy",
+                | "pace" | "starve" | "busy",
                 [first, others @ ..],
             ) => {
                 for other in others {
@@ -253,6 +254,7 @@ impl Story {
             "lag" => self.world.delay_packets(host, time_of(first)?),
             "bgsave" => self.world.allow_save(self.node(name)?, time_of(first)?),
             "maxmemory" => self.world.set_maxmemory(self.node(name)?, number(first)?),
+            "pace" => self.world.pace(self.node(name)?, time_of(first)?),
             "starve" => self.world.starve(self.node(name)?, time_of(first)?),
             "slow" => self.world.slow_down(self.duke(name)?, time_of(first)?),
             "busy" => self.world.delay_syncs(self.duke(name)?, time_of(first)?),

@@ -39,6 +39,12 @@ pub(crate) struct Hold {
 }
 
 impl Hold {
+    /// Holds writes until then, or until the end of a longer pause.
+    pub(crate) fn pause(&mut self, until: Micros) -> Consequence {
+        self.until = self.until.max(until);
+        Consequence::Pause(self.until)
+    }
+
     /// Another process knows nothing of it.
     pub(super) fn end(&mut self) {
         self.until = 0;
@@ -82,10 +88,8 @@ impl Server {
             b"PAUSE" => {
                 let millis = std::str::from_utf8(word(2)).ok();
                 let millis: u64 = millis.and_then(|text| text.parse().ok()).unwrap_or(0);
-                let until = (now + millis * MILLI).max(self.hold.until);
-                self.hold.until = until;
                 Effect {
-                    consequence: Some(Consequence::Pause(until)),
+                    consequence: Some(self.hold.pause(now + millis * MILLI)),
                     ..Effect::plain(Frame::ok())
                 }
             }

@@ -205,6 +205,13 @@ impl World {
         server.store();
     }
 
+    /// A node's agent delays writes, as it does while a fork runs short of memory.
+    pub(crate) fn pace(&mut self, host: Host, time: Micros) {
+        let node = self.node(host);
+        let pause = self.nodes[node].hold.pause(self.now + time);
+        self.follow_up(node, pause);
+    }
+
     /// A node's users have no right to hold its clients' writes.
     pub(crate) fn forbid_pause(&mut self, host: Host) {
         let node = self.node(host);

@@ -15,7 +15,7 @@ const LATER: Micros = 10 * MILLI;
 
 impl World {
     /// What a command brought about besides its answer and a new role.
-    pub(super) fn follow_up(&mut self, node: usize, consequence: Consequence) {
+    pub(in crate::world) fn follow_up(&mut self, node: usize, consequence: Consequence) {
         match consequence {
             Consequence::Publish(hello) => {
                 let followed = !self.nodes[node].followers.is_empty();
