@@ -20,6 +20,8 @@ pub(super) const FOLLOWER: &str = "spec.redisFollower";
 const INTERNAL: &str =
     "spec.port=6379 clusterVersion nodeConfVolume nodeConfVolumeClaimTemplate includeBusPort";
 const RESOURCES: &str = "spec.kubernetesConfig.resources";
+const CLAIM: &str = "spec.storage.volumeClaimTemplate";
+const PERSISTENCE: &str = "spec.persistenceEnabled";
 
 /// Each setting of a role, with its place in a `RedisReplication`.
 const OF_ROLE: [(&str, &str); 8] = [
@@ -53,14 +55,13 @@ pub(super) fn convert(mut job: Conversion) -> Conversion {
     for (key, to) in OF_ROLE {
         merge_roles(&mut job, key, to);
     }
-    let claim = "spec.storage.volumeClaimTemplate";
-    let is_persistent = job.take("spec.persistenceEnabled");
+    let is_persistent = job.take(PERSISTENCE);
     if is_persistent == Some(false) {
         server::decline_claims(&mut job);
     }
-    if is_persistent != Some(true) && job.discard(claim) {
+    if is_persistent != Some(true) && job.discard(CLAIM) {
         let why = "the old cluster has no data volumes without persistenceEnabled; to add them, set spec.pipeline.storage";
-        job.omit(claim, why);
+        job.omit(CLAIM, why);
     }
     job.reject(&[(
         "redisLeader.serviceType redisFollower.serviceType",
@@ -69,6 +70,16 @@ pub(super) fn convert(mut job: Conversion) -> Conversion {
     let mut job = redis_replication::convert_servers(job);
     shards::report_placement(&mut job);
     job
+}
+
+/// Keeps the volumes of a `v1beta1` resource, which may be older than `persistenceEnabled`.
+pub(super) fn keep_early_volumes(job: &mut Conversion) {
+    let is_set = |path: &str| job.peek(path).is_some_and(|it| !tree::is_empty(it));
+    if is_set(CLAIM) && !is_set(PERSISTENCE) {
+        job.replace(PERSISTENCE, Value::Bool(true));
+        let why = "the volumes are kept; since release 0.12, the old operator uses them only with persistenceEnabled";
+        job.omit(CLAIM, why);
+    }
 }
 
 /// `clusterSize` is the default number of leaders, and also of followers.

@@ -63,7 +63,13 @@ pub(super) fn convert(
                 Topology::Standalone,
             )]);
         }
-        "RedisCluster" if is_ots => return Ok(vec![redis_cluster::convert(start())]),
+        "RedisCluster" if is_ots => {
+            let mut job = start();
+            if first_text(&object, &["apiVersion"]).is_some_and(|it| it.ends_with("/v1beta1")) {
+                redis_cluster::keep_early_volumes(&mut job);
+            }
+            return Ok(vec![redis_cluster::convert(job)]);
+        }
         "ValkeyCluster" if valkey_cluster::is_supported(&object) => {
             return Ok(vec![valkey_cluster::convert(start())]);
         }

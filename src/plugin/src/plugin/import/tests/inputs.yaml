@@ -151,6 +151,23 @@
   notes: [only forks]
 - input: {valkeyLogLevel: notice, image: {tag: 8.1.3}, persistence: {enabled: false, size: 3Gi}}
   spec: {pipeline: {storage: {emptyDir: {}}}}
+- input:
+    apiVersion: redis.redis.opstreelabs.in/v1beta1
+    kind: RedisCluster
+    metadata: {name: shop}
+    spec:
+      clusterSize: 4
+      kubernetesConfig: &ot_image {image: "opstree/redis:v8.4.0"}
+      storage: &ot_storage {volumeClaimTemplate: {spec: {resources: {requests: {storage: 7Gi}}}}}
+  spec: {shards: 4, template: {pipeline: {storage: {persistentVolumeClaim: {spec: {resources: {requests: {storage: 7Gi}}}}}}}}
+  notes: [the volumes are kept]
+- input:
+    apiVersion: redis.redis.opstreelabs.in/v1beta1
+    kind: RedisCluster
+    metadata: {name: shop}
+    spec: {clusterSize: 4, kubernetesConfig: *ot_image, storage: *ot_storage, persistenceEnabled: false}
+  spec: {template: {pipeline: {storage: {emptyDir: {}, persistentVolumeClaim: null}}}}
+  notes: [has no data volumes]
 
 # One pod is offered for one server, and never costs a replica.
 - input: &alone {image: {tag: 9.1.1}, dataStorage: {enabled: true, requestedSize: 2Gi}}
