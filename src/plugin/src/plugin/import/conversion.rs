@@ -30,6 +30,8 @@ pub(super) struct Endpoints {
     pub(super) chart_certificate: Option<String>,
     /// What the user has to do before a standby can log in.
     pub(super) login_note: Option<String>,
+    /// What the user has to do before a standby can log in to the Sentinels.
+    pub(super) sentinel_note: Option<String>,
 }
 
 /// A source object whose settings are being converted.

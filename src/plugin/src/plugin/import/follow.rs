@@ -88,7 +88,7 @@ pub(super) fn bitnami(job: &Conversion, is_valkey: bool) -> Endpoints {
         source,
         chart_certificate: Some(format!("{name}-crt")),
         chart_password: Some((name, format!("{chart}-password"))),
-        login_note: None,
+        ..Endpoints::default()
     }
 }
 
@@ -102,6 +102,32 @@ pub(super) fn valkey(job: &Conversion) -> Endpoints {
         source: json!({ "address": address("", "service.port"), "replicaAddress": replicas }),
         chart_password: Some((format!("{name}-auth"), "default-password".to_owned())),
         ..Endpoints::default()
+    }
+}
+
+/// With Sentinel, the chart's main Service selects the replicas too, so the standby has to ask the Sentinels.
+pub(super) fn valkey_with_sentinels(job: &Conversion) -> Endpoints {
+    let prefix: String = full_name(job, "valkey").chars().take(43).collect();
+    let name = format!("{}-sentinel", prefix.trim_end_matches('-'));
+    let (suffix, port) = if setting(job, "sentinel.service.enabled", "") == "false" {
+        ("-hl", "sentinel.port")
+    } else {
+        ("", "sentinel.service.port")
+    };
+    let mut source = sentinel(
+        &format!("{name}{suffix}"),
+        &setting(job, port, SENTINEL_PORT),
+    );
+    // The chart's Secrets have no user name. Adding one could change the login to the servers, which may share the Secret.
+    let secret = format!("{name}-login");
+    let note = format!(
+        "create the Secret {secret}, with `sentinel` under the key username and the Sentinels' password under the key password"
+    );
+    source["sentinel"]["secretName"] = secret.into();
+    Endpoints {
+        source,
+        sentinel_note: Some(note),
+        ..valkey(job)
     }
 }
 
@@ -140,6 +166,7 @@ pub(super) fn add_standby(job: &mut Conversion) {
         chart_password,
         chart_certificate,
         login_note,
+        sentinel_note,
     } = std::mem::take(&mut job.endpoints);
     if job.unset("standby") {
         let why = "with --follow, the Pipeline replicates from the old group instead";
@@ -151,6 +178,9 @@ pub(super) fn add_standby(job: &mut Conversion) {
         && job.result("auth.secret").is_none()
     {
         keep_chart_password(job, &name, &key);
+    }
+    if let Some(note) = sentinel_note {
+        job.omitted.add("--follow", note);
     }
     if let Some(note) = login_note {
         job.omitted.add("--follow", note);

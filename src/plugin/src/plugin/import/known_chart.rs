@@ -67,7 +67,9 @@ const SIGNATURES: [Signature; 9] = [
         chart: KnownChart::BitnamiRedis,
         title: "bitnami/redis",
         publishers: "bitnami",
-        markers: "@redis sentinel.masterSet master+architecture master+replica master+sentinel \
+        markers: "@redis master+architecture master+replica master+sentinel sentinel.masterSet+architecture \
+            sentinel.masterSet+replica.replicaCount sentinel.masterSet+auth.existingSecret sentinel.masterSet+auth.password \
+            sentinel.masterSet+commonConfiguration sentinel.masterSet+global.redis sentinel.masterSet+usePassword \
             master+commonConfiguration master+usePassword master+cluster.enabled cluster.slaveCount \
             NAME+master NAME+replica.replicaCount NAME+commonConfiguration NAME+usePassword",
         weak_markers: "global.redis.password master.disableCommands master.persistence+auth.enabled \
@@ -106,13 +108,16 @@ const SIGNATURES: [Signature; 9] = [
         title: "valkey/valkey",
         publishers: "valkey.io valkey-io valkey-helm",
         markers: "auth.aclUsers auth.aclConfig auth.usersExistingSecret valkeyLogLevel dataStorage+valkeyConfig \
-            replica.enabled+valkeyConfig NAME+dataStorage NAME+replica.enabled",
-        weak_markers: "valkeyConfig dataStorage.requestedSize replica.enabled+replica.persistence.size",
-        keys: "affinity auth clusterDomain commonLabels dataStorage deploymentStrategy env extraContainers \
+            replica.enabled+valkeyConfig persistence.keepOnUninstall replica.enabled+sentinel.existingSecret \
+            replica.enabled+sentinel.password NAME+dataStorage NAME+replica.enabled",
+        weak_markers: "valkeyConfig dataStorage.requestedSize replica.enabled+replica.persistence.size \
+            replica.enabled+replica.replicas+persistence.size",
+        keys: "affinity auth clusterDomain commonLabels dataStorage deploymentStrategy env extraConfig extraContainers extraEnv \
             extraInitContainers extraValkeyConfigs extraValkeySecrets extraVolumeMounts extraVolumes fullnameOverride global \
-            image imagePullSecrets initResources livenessProbe metrics nameOverride networkPolicy nodeSelector podAnnotations \
-            podDisruptionBudget podLabels podSecurityContext priorityClassName readinessProbe replica resources \
-            securityContext service serviceAccount startupProbe tls tolerations topologySpreadConstraints valkeyConfig",
+            haproxy image imagePullSecrets initResources livenessProbe metrics nameOverride networkPolicy nodeSelector \
+            persistence podAnnotations podDisruptionBudget podLabels podSecurityContext priorityClassName readinessProbe \
+            replica resources securityContext sentinel \
+            service serviceAccount startupProbe tls tolerations topologySpreadConstraints valkeyConfig",
     },
     Signature {
         chart: KnownChart::OtRedis,

@@ -176,5 +176,6 @@ fn endpoints(job: &Conversion, old: &Names) -> Endpoints {
         chart_password: Some((old.auth_secret(), client::PASSWORD.to_owned())),
         chart_certificate: Some(old.tls_secret()),
         login_note: Some(note),
+        sentinel_note: None,
     }
 }

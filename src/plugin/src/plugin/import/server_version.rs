@@ -49,7 +49,8 @@ fn history(chart: KnownChart) -> &'static [(Version, &'static str)] {
             ([0, 1, 0], "8.1"),
             ([0, 9, 0], "9.0"),
             ([0, 10, 0], "9.1"),
-            ([0, 12, 0], ""),
+            ([1, 1, 0], "9.2"),
+            ([1, 2, 0], ""),
         ],
         KnownChart::OtRedis | KnownChart::OtReplication | KnownChart::OtCluster => {
             &[([0, 15, 0], "7.0"), ([0, 18, 0], "")]
@@ -63,6 +64,12 @@ pub(super) fn series(chart: KnownChart, version: &str) -> Option<&'static str> {
     let entry = |version: Version| history(chart).iter().rfind(|(first, _)| *first <= version);
     let (_, series) = entry(low).filter(|it| Some(*it) == entry(high))?;
     Some(*series).filter(|it| !it.is_empty())
+}
+
+/// The major version of a chart. A range has one only if all its versions agree.
+pub(super) fn major(version: &str) -> Option<u32> {
+    let (low, high) = bounds(version)?;
+    (low[0] == high[0]).then_some(low[0])
 }
 
 /// The lowest and highest version that `1.2.3`, `1.2.x`, `~1.2.3` or `^1.2.3` admits.

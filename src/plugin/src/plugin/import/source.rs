@@ -180,9 +180,9 @@ fn convert_values(release: &Release, shards: Option<u16>) -> Result<Conversion, 
         job.omit(known_chart::KEY, note);
     }
     job.helm_name.clone_from(&release.helm_name);
-    if known_chart::is_versioned(known, &release.values, &release.chart) {
-        job.default_series = server_version::series(known, &release.chart.version);
-    }
+    let version = known_chart::is_versioned(known, &release.values, &release.chart)
+        .then_some(release.chart.version.as_str());
+    job.default_series = version.and_then(|it| server_version::series(known, it));
     Ok(match known {
         KnownChart::BitnamiRedis => chart::convert(job, Chart::Redis),
         KnownChart::BitnamiValkey => chart::convert(job, Chart::Valkey),
@@ -190,7 +190,7 @@ fn convert_values(release: &Release, shards: Option<u16>) -> Result<Conversion, 
         KnownChart::BitnamiValkeyCluster => chart::cluster::convert(job, Chart::Valkey),
         KnownChart::OtCluster => ot_chart::convert_cluster(job),
         KnownChart::RedisHa => redis_ha::convert(job),
-        KnownChart::Valkey => valkey_chart::convert(job),
+        KnownChart::Valkey => valkey_chart::convert(job, version.and_then(server_version::major)),
         KnownChart::OtRedis => ot_chart::convert(job, Topology::Standalone),
         KnownChart::OtReplication => ot_chart::convert(job, Topology::Replicated),
     })

@@ -3,6 +3,7 @@
 
 use serde_json::{Map, Value, json};
 
+use self::layout::Layout;
 use super::{
     conversion::Conversion,
     follow, placement, pods, server,
@@ -10,9 +11,11 @@ use super::{
 };
 use crate::api::label::Component;
 
+mod layout;
+mod sentinel;
 mod users;
 
-/// The version for values that name none: the newest that the chart installs, which reads the data of all others.
+/// The version for values that name none: the newest tested one that the chart installs.
 const NEWEST: &str = "9.1";
 /// The size of a PVC that replaces a volume of unknown size.
 const CLAIM_SIZE: &str = "8Gi";
@@ -23,12 +26,21 @@ const UNNEEDED: &str = "nameOverride fullnameOverride initResources startupProbe
     dataStorage.keepPvc service.enabled exporter.image exporter.port=9121 http=9121 serviceMonitor.port podMonitor.port \
     clusterDomain=cluster.local pullPolicy=IfNotPresent automount=false fsGroup=1000 runAsUser=1000 runAsGroup=1000 \
     type=ClusterIP port=6379 nodePort=0 accessModes=[\"ReadWriteOnce\"] valkeyLogLevel=notice replicaCount=1 \
-    honorLabels=false sampleLimit=false targetLimit=false";
+    honorLabels=false sampleLimit=false targetLimit=false persistence.subPath persistence.keepOnUninstall \
+    metrics.service.port=9121 terminationGracePeriodSeconds=30";
 
 const UNSUPPORTED: &[(&str, &str)] = &[
     (
         "metrics.service",
         "there is no separate Service for metrics; scrape the pods with spec.monitoring.podMonitor",
+    ),
+    (
+        "haproxy",
+        "no proxy is needed; connect its clients to the master's Service",
+    ),
+    (
+        "tls.volume",
+        "put the certificate in a Secret and set spec.tls.secretName",
     ),
     ("service", server::EXPOSED),
     (
@@ -49,12 +61,22 @@ const UNSUPPORTED: &[(&str, &str)] = &[
     ),
 ];
 
-pub(super) fn convert(mut job: Conversion) -> Conversion {
-    job.endpoints = follow::valkey(&job);
+/// `major` is the chart's major version, if a wrapper states it.
+pub(super) fn convert(mut job: Conversion, major: Option<u32>) -> Conversion {
+    let layout = Layout::of(&job, major);
+    let has_sentinels = layout == Layout::Current && job.is_enabled("sentinel", false);
+    job.endpoints = if has_sentinels {
+        follow::valkey_with_sentinels(&job)
+    } else {
+        follow::valkey(&job)
+    };
     // Before pruning, because users and variables can have any name.
     let has_password = users::convert(&mut job);
     variables(&mut job, "env");
     variables(&mut job, "metrics.exporter.extraEnvs");
+    if layout == Layout::Current {
+        layout::rename_current_keys(&mut job);
+    }
     // Early versions name the section `storage`, and create a PVC whenever it has a size.
     if job.peek("dataStorage").is_none() && job.peek("storage").is_some_and(Value::is_object) {
         job.rename("storage", "dataStorage");
@@ -63,10 +85,11 @@ pub(super) fn convert(mut job: Conversion) -> Conversion {
     job.prune(UNNEEDED);
     job.prune(pods::RESTRICTED);
     image(&mut job);
-    if job.is_enabled("replica", false) {
-        replicated(&mut job);
+    // The chart refuses Sentinels without replicas.
+    if job.is_enabled("replica", has_sentinels) {
+        replicated(&mut job, layout);
     } else {
-        standalone(&mut job);
+        standalone(&mut job, layout);
     }
     if let Some(level) = job.text("valkeyLogLevel") {
         job.set(
@@ -79,7 +102,13 @@ pub(super) fn convert(mut job: Conversion) -> Conversion {
         server::load_balancer(&mut job, "service", "type");
     }
     tls(&mut job);
+    if has_sentinels {
+        sentinel::convert(&mut job);
+    }
     templates(&mut job);
+    if !has_sentinels {
+        placement::share_with_dukes(&mut job);
+    }
     metrics(&mut job);
     job.reject(UNSUPPORTED);
     job.reject(pods::UNSUPPORTED);
@@ -115,11 +144,21 @@ fn image(job: &mut Conversion) {
     pods::pull_secrets(job, "imagePullSecrets");
 }
 
-fn replicated(job: &mut Conversion) {
-    let replicas: i32 = job.take("replica.replicas").unwrap_or(2);
-    job.set("pipeline.replicas", replicas.saturating_add(1));
+fn replicated(job: &mut Conversion, layout: Layout) {
+    let path = "replica.replicas";
+    let count = job.take::<i32>(path);
+    if count.is_some() && layout == Layout::Unknown {
+        let why = "the master is added to this number, as before version 1.0 of the chart; for a later version, lower \
+                   spec.pipeline.replicas by 1";
+        job.omit(path, why);
+    }
+    let master = i32::from(layout != Layout::Current);
+    job.set(
+        "pipeline.replicas",
+        count.map_or(3, |it| it.saturating_add(master)),
+    );
     job.discard("dataStorage");
-    let mut sections = Vec::from_iter(volume_of_fork(job));
+    let mut sections = Vec::from_iter(persistence(job, layout));
     sections.push("replica.persistence".to_owned());
     server::chart_claim(job, &sections, CLAIM_SIZE);
     server::retention(job, "replica.persistentVolumeClaimRetentionPolicy");
@@ -137,7 +176,7 @@ fn replicated(job: &mut Conversion) {
     }
 }
 
-fn standalone(job: &mut Conversion) {
+fn standalone(job: &mut Conversion, layout: Layout) {
     job.set("pipeline.replicas", 1);
     job.set("duke.replicas", 1);
     let path = |key| join("dataStorage", key);
@@ -153,7 +192,9 @@ fn standalone(job: &mut Conversion) {
             has_volume = true;
         }
     }
-    let mut sections = Vec::from_iter(volume_of_fork(job));
+    let is_declined =
+        is_enabled == Some(false) || job.peek("persistence.enabled") == Some(&Value::Bool(false));
+    let mut sections = Vec::from_iter(persistence(job, layout));
     if has_volume {
         job.rename(&path("requestedSize"), &path("size"));
         job.rename(&path("className"), &path("storageClass"));
@@ -163,25 +204,27 @@ fn standalone(job: &mut Conversion) {
     }
     if !sections.is_empty() {
         server::chart_claim(job, &sections, CLAIM_SIZE);
-    } else if is_enabled == Some(false) {
+    } else if is_declined {
         server::decline_claims(job);
     }
 }
 
-/// The section `persistence`, if it asks for a volume. Forks of the chart have it, and their data must not end up without one.
-fn volume_of_fork(job: &mut Conversion) -> Option<String> {
+/// The section `persistence`, if it asks for a volume. Before 1.0 only forks have it, and their data must not end up without one.
+fn persistence(job: &mut Conversion, layout: Layout) -> Option<String> {
     let section = "persistence";
     job.peek(section)
         .filter(|it| it.is_object() && !tree::is_empty(it))?;
     if !job.is_enabled(section, true) {
         return None;
     }
-    let why =
-        "only forks of the Valkey project's chart have this section; check the Pipeline's volume";
-    job.omit(section, why);
-    let claim = join(section, "existingClaim");
-    if job.discard(&claim) {
-        job.omit(&claim, server::EXISTING_CLAIM);
+    if layout != Layout::Current {
+        let why = "before version 1.0, only forks of the Valkey project's chart have this section; check the Pipeline's volume";
+        job.omit(section, why);
+    }
+    for path in ["existingClaim", "hostPath"].map(|key| join(section, key)) {
+        if job.discard(&path) {
+            job.omit(&path, server::EXISTING_CLAIM);
+        }
     }
     Some(section.to_owned())
 }
@@ -229,7 +272,7 @@ fn templates(job: &mut Conversion) {
         job.copy(from, to);
     }
     placement::convert(job, "", kind);
-    placement::share_with_dukes(job);
+    job.copy_keys("", "pipeline", "terminationGracePeriodSeconds");
     pods::service_account(job, "serviceAccount");
     pods::copy(
         job,

@@ -203,10 +203,10 @@ impl Choice<'_> {
 
     /// Whether an assumed chart's keys suit `valkey/valkey` better. That chart defaults to one server without a volume.
     fn may_be_valkey_project(&self) -> bool {
-        let own = "affinity dataStorage env metrics.exporter nodeSelector podAnnotations podLabels podSecurityContext \
-            replica.enabled replica.replicas resources securityContext service tolerations valkeyConfig";
+        let own = "affinity dataStorage env extraConfig extraEnv metrics.exporter nodeSelector podAnnotations podLabels \
+            podSecurityContext replica.enabled replica.replicas resources securityContext service tolerations valkeyConfig";
         let bitnami = "architecture auth.existingSecret auth.password cluster.nodes cluster.slaveCount commonConfiguration \
-            global.redis global.valkey master primary replica.replicaCount sentinel slave usePassword";
+            global.redis global.valkey master primary replica.replicaCount slave usePassword";
         let names = [
             self.reference.name.as_str(),
             self.reference.alias.as_str(),

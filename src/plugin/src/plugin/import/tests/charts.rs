@@ -20,7 +20,8 @@ fn ambiguous_values_need_the_name_of_their_chart() {
     assert!(
         refusal(&format!("{values}chart: other/redis")).contains("does not name a supported chart")
     );
-    let mixed = refusal("{sentinel: {masterSet: a}, valkeyLogLevel: notice}");
+    let mixed =
+        refusal("{sentinel: {masterSet: a}, architecture: replication, valkeyLogLevel: notice}");
     assert!(
         mixed.contains("several charts: bitnami/redis, valkey/valkey"),
         "{mixed}"

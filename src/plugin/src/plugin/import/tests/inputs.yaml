@@ -169,6 +169,80 @@
   spec: {template: {pipeline: {storage: {emptyDir: {}, persistentVolumeClaim: null}}}}
   notes: [has no data volumes]
 
+# Since 1.0, the Valkey project's chart has other keys and Sentinels, and counts the master among the replicas.
+- input: &sentinels
+    image: {tag: 9.1.2}
+    auth: {enabled: true, usersExistingSecret: logins, aclUsers: {default: {permissions: "~* &* +@all", passwordKey: web}}}
+    replica: {enabled: true, replicas: 2}
+    persistence: {enabled: true, size: 9Gi, storageClass: nvme}
+    sentinel: {enabled: true, replicas: 7, quorum: 4, masterSet: carts, existingSecret: watchers, nodeSelector: {pool: small}}
+    extraConfig: "hz 20\ntimeout 90\n"
+    nodeSelector: {pool: large}
+    tolerations: &tolerations [{key: data, operator: Exists}]
+  spec:
+    auth: {secret: {name: logins, keys: [web]}}
+    duke: {replicas: 7, quorum: 4, masterNames: [carts], tolerations: *tolerations, podTemplate: {spec: {nodeSelector: {pool: small}}}}
+    pipeline:
+      replicas: 2
+      image: docker.io/valkey/valkey:9.1.2
+      customConfig: [hz 20, timeout 90]
+      podTemplate: {spec: {nodeSelector: {pool: large}}}
+      storage: {persistentVolumeClaim: {spec: {storageClassName: nvme, resources: {requests: {storage: 9Gi}}}}}
+  notes: [Dukes have no user]
+- input: *sentinels
+  follow: true
+  spec:
+    standby:
+      source:
+        address: null
+        secretName: logins
+        sentinel: {addresses: ["shop-valkey-sentinel:26379"], masterName: carts, secretName: shop-valkey-sentinel-login}
+  notes: [Dukes have no user, create the Secret shop-valkey-sentinel-login]
+- input:
+    image: {tag: 9.1.2}
+    replica: {enabled: true}
+    persistence: {enabled: true, size: 2Gi}
+    sentinel: {enabled: true, masterSet: carts, password: canary}
+    haproxy: {enabled: true, service: {port: 7000}}
+  spec: {noPassword: true, pipeline: {replicas: 3, image: "docker.io/valkey/valkey:9.1.2"}}
+  notes: [Dukes have no user, no proxy is needed]
+- input:
+    chart: valkey/valkey
+    image: {tag: 9.1.2}
+    persistence: {enabled: true, size: 4Gi, keepOnUninstall: true}
+    extraConfig: "hz 20\ntimeout 90\n"
+    extraEnv: &variables [{name: LANG, value: C}]
+    metrics: {enabled: true, podMonitor: {enabled: true, labels: {team: tea}}, prometheusRule: {enabled: true, labels: {team: tea}}}
+  spec:
+    monitoring: {podMonitor: {enabled: true, labels: {team: tea}}, prometheusRule: {labels: {team: tea}}}
+    pipeline:
+      replicas: 1
+      customConfig: [hz 20, timeout 90]
+      exporter: {enabled: true}
+      podTemplate: {spec: {containers: [{name: pipeline, env: *variables}]}}
+      storage: {persistentVolumeClaim: {spec: {resources: {requests: {storage: 4Gi}}}}}
+- input:
+    valkeyLogLevel: notice
+    image: {tag: 9.1.2}
+    persistence: {enabled: false, keepOnUninstall: false}
+    resources: {limits: {memory: 1Gi}}
+    sentinel: {enabled: false, masterSet: mymaster}
+    haproxy: {enabled: false, replicas: 3}
+  spec: {pipeline: {replicas: 1, storage: {emptyDir: {}}}}
+- input: {image: {tag: 9.1.2}, replica: {enabled: true, replicas: 5}, persistence: {enabled: true, size: 2Gi}}
+  spec: {pipeline: {replicas: 5}}
+- input:
+    kind: Application
+    metadata: {name: shop}
+    spec:
+      source: {repoURL: example.org/valkey-helm, chart: valkey, targetRevision: 1.0.0, helm: {valuesObject: {replica: {enabled: true, replicas: 5}}}}
+  spec: {pipeline: {replicas: 5, image: "docker.io/valkey/valkey:9.1"}}
+- input: {chart: valkey/valkey, image: {tag: 9.1.2}, replica: {enabled: true, replicas: 5}}
+  spec: {pipeline: {replicas: 6}}
+  notes: [the master is added]
+- input: {image: {tag: 9.1.2}, replica: {enabled: true}, sentinel: {enabled: true, masterSet: carts}}
+  refusal: may run Valkey
+
 # One pod is offered for one server, and never costs a replica.
 - input: &alone {image: {tag: 9.1.1}, dataStorage: {enabled: true, requestedSize: 2Gi}}
   has_hint: true
