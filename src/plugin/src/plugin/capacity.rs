@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, str::FromStr, time::Duration};
 
 use futures::{StreamExt as _, stream};
 use k8s_openapi::api::core::v1::Pod;
-use kube::{Resource as _, core::Request};
+use kube::{Client, Resource as _, core::Request};
 use serde::Serialize;
 use tokio::time::sleep;
 
@@ -15,7 +15,7 @@ use super::{
 };
 use crate::api::{AGENT_PORT, Pipeline};
 
-const REQUESTS_MAX: usize = 32;
+pub(super) const REQUESTS_MAX: usize = 32;
 /// The time for all agents together, so that a lost node does not hold up the rest of the output.
 const TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -24,26 +24,49 @@ const TIMEOUT: Duration = Duration::from_secs(1);
 pub(super) struct Pages(pub(super) BTreeMap<String, String>);
 
 impl Pages {
-    /// Asks through the API server's proxy. Leaves out the agents that the user may not ask, or that do not reply in time.
+    /// Leaves out the agents that the user may not ask, or that do not reply in time.
     pub(super) async fn read(cluster: &Cluster, pipelines: &[Pipeline]) -> Self {
-        let request = Request::new(Pod::url_path(&(), Some(cluster.namespace.as_str())));
         let mut requests = Vec::new();
         for pod in pipelines.iter().flat_map(data_pods) {
-            let target = format!("{pod}:{AGENT_PORT}");
-            if let Ok(built) = request.get_subresource("proxy/metrics", &target) {
-                let reply = cluster.client.request_text(built);
-                requests.push(async move { Some((pod, reply.await.ok()?)) });
-            }
+            requests.push(async move {
+                let page = ask(&cluster.client, &cluster.namespace, &pod).await?;
+                Some((pod, page))
+            });
         }
         let pages = stream::iter(requests).buffer_unordered(REQUESTS_MAX);
         let pages: Vec<_> = pages.take_until(sleep(TIMEOUT)).collect().await;
         Self(pages.into_iter().flatten().collect())
     }
+}
 
-    fn sample<T: FromStr>(&self, pod: &str, metric: &str) -> Option<T> {
-        let mut samples = self.0.get(pod)?.lines().filter_map(|it| it.split_once(' '));
-        samples.find(|(name, _)| *name == metric)?.1.parse().ok()
-    }
+/// Reads one agent's metrics page through the API server's proxy.
+async fn ask(client: &Client, namespace: &str, pod: &str) -> Option<String> {
+    let request = Request::new(Pod::url_path(&(), Some(namespace)));
+    let target = format!("{pod}:{AGENT_PORT}");
+    let built = request.get_subresource("proxy/metrics", &target).ok()?;
+    client.request_text(built).await.ok()
+}
+
+/// One server's data as a percentage of its `maxmemory`. `None` if it has none, or if its agent does not report it.
+pub(super) async fn read_share(client: &Client, namespace: &str, pod: &str) -> Option<f64> {
+    let (used, most) = memory_in(&ask(client, namespace, pod).await?)?;
+    share_of(used, most)
+}
+
+fn sample<T: FromStr>(page: &str, metric: &str) -> Option<T> {
+    let mut samples = page.lines().filter_map(|it| it.split_once(' '));
+    samples.find(|(name, _)| *name == metric)?.1.parse().ok()
+}
+
+/// The bytes in use, and `maxmemory`.
+fn memory_in(page: &str) -> Option<(u64, u64)> {
+    // A running server always uses some memory.
+    let used = sample::<u64>(page, "duke_agent_memory_used_bytes").filter(|it| *it > 0)?;
+    Some((used, sample(page, "duke_agent_maxmemory_bytes")?))
+}
+
+fn share_of(used: u64, most: u64) -> Option<f64> {
+    (most > 0).then(|| rounded(100.0 * ratio(used, most)))
 }
 
 fn data_pods(pipeline: &Pipeline) -> Vec<String> {
@@ -68,24 +91,19 @@ pub(super) struct Capacity {
 impl Capacity {
     /// Uses the master's memory, or else that of the fullest server. `None` if no agent reports any.
     pub(super) fn of(pipeline: &Pipeline, pages: &Pages) -> Option<Self> {
-        let memory = |pod: &String| -> Option<(u64, u64)> {
-            let used = pages.sample(pod, "duke_agent_memory_used_bytes");
-            // A running server always uses some memory.
-            let used = used.filter(|it: &u64| *it > 0)?;
-            Some((used, pages.sample(pod, "duke_agent_maxmemory_bytes")?))
-        };
+        let memory = |pod: &String| memory_in(pages.0.get(pod)?);
         let pods = data_pods(pipeline);
         let master = pipeline.status.as_ref()?.master.as_ref();
         let (used, most) = master
             .and_then(memory)
             .or_else(|| pods.iter().filter_map(memory).max())?;
-        let delays = pods
-            .iter()
-            .filter_map(|pod| pages.sample::<f64>(pod, "duke_agent_writes_delayed_seconds_total"));
+        let delays = pods.iter().filter_map(|pod| {
+            sample::<f64>(pages.0.get(pod)?, "duke_agent_writes_delayed_seconds_total")
+        });
         Some(Self {
             used_bytes: used,
             max_memory_bytes: most,
-            used_percent: (most > 0).then(|| rounded(100.0 * ratio(used, most))),
+            used_percent: share_of(used, most),
             // An empty sum is a negative zero.
             writes_delayed_seconds: rounded(delays.sum::<f64>().abs()),
         })
