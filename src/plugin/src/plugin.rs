@@ -20,7 +20,7 @@ use serde::Serialize;
 use serde_json::json;
 
 use self::{
-    arguments::{Arguments, Command, Format, ImportArguments, LogArguments},
+    arguments::{Arguments, Command, Format, ImportArguments, LogArguments, StatusArguments},
     capacity::{Capacity, Pages},
     cluster::Cluster,
     coverage::Coverage,
@@ -46,6 +46,7 @@ mod edit;
 mod error;
 mod explain;
 mod fleet;
+mod groups;
 mod history;
 mod import;
 mod inspection;
@@ -117,7 +118,7 @@ async fn dispatch(arguments: Arguments) -> anyhow::Result<ExitCode> {
         }
     };
     match command {
-        Command::Status { name, output } => Box::pin(status(&cluster.await?, name, output)).await,
+        Command::Status(arguments) => Box::pin(status(&cluster.await?, arguments)).await,
         Command::Watch { name } => watch(&cluster.await?, name).await,
         Command::Explain { name, output } => explain(&cluster.await?, name, output).await,
         Command::History { name, output } => history(&cluster.await?, name, output).await,
@@ -159,12 +160,18 @@ async fn dispatch(arguments: Arguments) -> anyhow::Result<ExitCode> {
     .map(|()| ExitCode::SUCCESS)
 }
 
-async fn status(
-    cluster: &Cluster,
-    name: Option<String>,
-    output: Option<Format>,
-) -> anyhow::Result<()> {
-    let name = cluster.name(name).await?;
+async fn status(cluster: &Cluster, arguments: StatusArguments) -> anyhow::Result<()> {
+    let StatusArguments {
+        mut name,
+        all_namespaces,
+        output,
+    } = arguments;
+    if name.is_none() && !all_namespaces {
+        name = groups::only_name(cluster).await;
+    }
+    let Some(name) = name else {
+        return Box::pin(groups::run(cluster, all_namespaces, output)).await;
+    };
     let pipeline = cluster.get(&name).await?;
     let mut overview = Overview::of(&pipeline, &cluster.pods(&name).await?);
     let pages = Box::pin(Pages::read(cluster, slice::from_ref(&pipeline))).await;

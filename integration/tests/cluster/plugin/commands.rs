@@ -183,6 +183,24 @@ async fn a_manifest_applies_without_conflicts_after_the_plugins_changes() -> Res
     group.end().await
 }
 
+/// Checks the group's row in `status -A`. It retries, because an agent that replies late leaves the memory share unknown.
+async fn is_listed_among_all_groups(group: &Group<'_>) -> Result<()> {
+    patiently("the group's row is complete", SETTLE, async || {
+        let printed = group.plugin(&["status", "-A", "-o", "json"]).await?;
+        let rows: Vec<Value> = serde_json::from_str(&printed)?;
+        let row = rows
+            .iter()
+            .find(|it| it["namespace"] == group.scene.namespace);
+        let row = row.context("the group has no row")?;
+        ensure!(row["name"] == "demo" && row["phase"] == "Ready", "{row}");
+        ensure!(row["memoryUsedPercent"].is_number(), "{row}");
+        let missing = row["missingProtections"].to_string();
+        ensure!(missing.contains("backups"), "{row}");
+        Ok(())
+    })
+    .await
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_person_looks_at_a_group_moves_its_master_and_has_it_restarted() -> Result<()> {
     let bed = Bed::get().await?;
@@ -198,6 +216,7 @@ async fn a_person_looks_at_a_group_moves_its_master_and_has_it_restarted() -> Re
 
     let told: Value = serde_json::from_str(&ask(&["status", "-o", "json"]).await?)?;
     ensure!(told["master"]["pod"] == master.name, "{told}");
+    is_listed_among_all_groups(&group).await?;
 
     let said = ask(&["explain"]).await?;
     ensure!(said.contains("ChoseMaster, "), "{said}");

@@ -28,14 +28,8 @@ pub(crate) struct Arguments {
 /// What to do.
 #[derive(Clone, Debug, Eq, PartialEq, Subcommand)]
 pub(crate) enum Command {
-    /// Show the master, replicas, Dukes and any problems.
-    Status {
-        /// Pipeline name. Optional if the namespace has only one.
-        name: Option<String>,
-        /// Output format. Defaults to text.
-        #[arg(short, long, value_enum)]
-        output: Option<Format>,
-    },
+    /// Show the master, replicas, Dukes and any problems, or a table of all groups.
+    Status(StatusArguments),
     /// Show the status and update it continuously.
     Watch {
         /// Pipeline name. Optional if the namespace has only one.
@@ -196,6 +190,18 @@ pub(crate) enum Command {
 }
 
 #[derive(Args, Clone, Debug, Eq, PartialEq)]
+pub(crate) struct StatusArguments {
+    /// Pipeline name. Defaults to the namespace's only group, or to a table if it has several.
+    pub(crate) name: Option<String>,
+    /// List the groups of all namespaces, worst first.
+    #[arg(short = 'A', long, conflicts_with = "name")]
+    pub(crate) all_namespaces: bool,
+    /// Output format. Defaults to text.
+    #[arg(short, long, value_enum)]
+    pub(crate) output: Option<Format>,
+}
+
+#[derive(Args, Clone, Debug, Eq, PartialEq)]
 pub(crate) struct ImportArguments {
     /// File to read. Defaults to standard input.
     #[arg(value_name = "FILE", value_hint = ValueHint::FilePath)]
@@ -298,6 +304,12 @@ mod tests {
 
     fn parse(line: &str) -> Result<Arguments, clap::Error> {
         Arguments::try_parse_from(["plugin"].into_iter().chain(line.split(' ')))
+    }
+
+    #[test]
+    fn status_takes_a_name_or_all_namespaces() {
+        assert!(parse("status -A -n tea -o json").is_ok());
+        assert!(parse("status -A shop").is_err());
     }
 
     #[test]

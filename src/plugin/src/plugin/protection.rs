@@ -24,7 +24,7 @@ pub(super) struct Protections {
 /// A protection that a group lacks.
 #[derive(Clone, Debug, Serialize)]
 pub(super) struct Missing {
-    protection: &'static str,
+    pub(super) protection: &'static str,
     risk: &'static str,
     remedy: String,
 }

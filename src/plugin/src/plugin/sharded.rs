@@ -6,7 +6,7 @@ use kube::{ResourceExt as _, api::ListParams};
 use serde_json::{Value, json};
 
 use super::{
-    arguments::{Command, LogArguments},
+    arguments::{Command, LogArguments, StatusArguments},
     cluster::Cluster,
     edit,
     kubectl::logs,
@@ -17,7 +17,7 @@ use super::{
     say,
 };
 use crate::{
-    api::{Pipeline, PipelineStatus, ShardedPipeline, label, names::Names},
+    api::{Pipeline, PipelineStatus, ShardedPipeline, label, names::Names, shard::SHARDS_MAX},
     kubernetes::request::Api,
 };
 
@@ -86,11 +86,9 @@ impl Subject {
 }
 
 async fn only_parent(cluster: &Cluster) -> Option<String> {
-    let all = cluster
-        .pipelines
-        .list_metadata(&ListParams::default())
-        .await
-        .ok()?;
+    // This many Pipelines cannot all have the same parent.
+    let enough = ListParams::default().limit(u32::from(SHARDS_MAX) + 1);
+    let all = cluster.pipelines.list_metadata(&enough).await.ok()?;
     let mut parents = all
         .iter()
         .map(|it| it.labels().get(label::SHARDED_PIPELINE));
@@ -222,7 +220,11 @@ pub(super) fn as_pipeline(parent: &ShardedPipeline) -> Pipeline {
 )]
 pub(super) fn name(command: &Command) -> Option<Option<&str>> {
     match command {
-        Command::Status { name, .. }
+        Command::Status(StatusArguments {
+            name,
+            all_namespaces: false,
+            ..
+        })
         | Command::Watch { name }
         | Command::Explain { name, .. }
         | Command::History { name, .. }
@@ -238,7 +240,11 @@ pub(super) fn name(command: &Command) -> Option<Option<&str>> {
         | Command::RotatePasswords { name, .. }
         | Command::AcceptDataLoss { name, .. } => Some(Some(name.as_str())),
         Command::Promote(arguments) => Some(Some(arguments.name.as_str())),
-        Command::Backup(_)
+        Command::Status(StatusArguments {
+            all_namespaces: true,
+            ..
+        })
+        | Command::Backup(_)
         | Command::Import(_)
         | Command::Completion
         | Command::Complete { .. }
@@ -272,7 +278,7 @@ fn refusal(command: &Command, parent: &str, is_shard: bool) -> Option<String> {
         Command::Resume { .. } => "resume",
         Command::Hibernate { .. } => "hibernate",
         Command::Wake { .. } => "wake",
-        Command::Status { .. }
+        Command::Status(_)
         | Command::Watch { .. }
         | Command::Explain { .. }
         | Command::History { .. }
@@ -312,7 +318,7 @@ pub(super) async fn run(cluster: &Cluster, command: &Command) -> anyhow::Result<
         return Ok(false);
     };
     match command {
-        Command::Status { output, .. } => Box::pin(screen::status(cluster, &it, *output)).await,
+        Command::Status(status) => Box::pin(screen::status(cluster, &it, status.output)).await,
         Command::Watch { .. } => Box::pin(screen::watch(cluster, &it)).await,
         Command::Explain { output, .. } => Box::pin(screen::explain(cluster, &it, *output)).await,
         Command::History { output, .. } => Box::pin(screen::history(cluster, &it, *output)).await,
