@@ -71,6 +71,14 @@ groups:
         annotations:
           summary: A server of Pipeline {{ or $labels.exported_namespace $labels.namespace }}/{{ $labels.pipeline }} is out of memory, connections or disk space ({{ $labels.reason }}).
           runbook_url: docs/runbooks/PipelineResourcesExhausted.md
+      - alert: PipelineMemoryIsLow
+        expr: max by (namespace, exported_namespace, pipeline) (pipeline_operator_pipeline_memory_low) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: Pipeline {{ or $labels.exported_namespace $labels.namespace }}/{{ $labels.pipeline }} is close to maxmemory, where it will refuse writes.
+          runbook_url: docs/runbooks/PipelineMemoryIsLow.md
       - alert: PipelineServerOOMKilled
         expr: max by (namespace, exported_namespace, pipeline) (pipeline_operator_pipeline_condition_reason{reason="OOMKilled"}) == 1
         labels:

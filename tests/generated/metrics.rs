@@ -147,6 +147,7 @@ fn metrics_are_named_and_labelled_as_prometheus_wants_it() {
                 "expiry",
                 "lag_seconds",
                 "hold_seconds",
+                "delayed_seconds",
                 "max_age",
             ];
             let is_time = is_time.iter().any(|word| family.contains(word));

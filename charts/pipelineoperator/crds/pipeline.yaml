@@ -2976,7 +2976,8 @@ spec:
                       maxMemoryPercent:
                         description: |-
                           `maxmemory`, in percent of the container's memory limit. The rest is left for forks and replication buffers. 0 sets no
-                          `maxmemory`. A `maxmemory` directive takes precedence. Defaults to 50.
+                          `maxmemory`. A `maxmemory` directive takes precedence. The default rises with the limit, from 50 below 128Mi to 83 from
+                          about 1Gi. It is 50 for servers whose writes the agent cannot delay.
                         format: int32
                         maximum: 90.0
                         minimum: 0.0
@@ -3190,7 +3191,7 @@ spec:
                     type: string
                   storage:
                     description: |-
-                      Storage for the data directory. Defaults to one PVC per data pod, of three times the memory limit at creation, rounded up
+                      Storage for the data directory. Defaults to one PVC per data pod, of four times the memory limit at creation, rounded up
                       to whole GiB. A group with PVCs keeps an AOF unless it sets `appendonly`. A cache, which is a group created with an
                       `allkeys-*` policy, gets neither by default.
                     nullable: true

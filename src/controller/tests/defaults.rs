@@ -127,7 +127,7 @@ async fn any_one_object_brings_the_record_back() {
         );
         assert_eq!(
             status(&api)["defaults"]["pipeline"]["storage"]["size"],
-            "12Gi",
+            "16Gi",
             "{kept}"
         );
     }

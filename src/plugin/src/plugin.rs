@@ -174,7 +174,12 @@ async fn status(cluster: &Cluster, arguments: StatusArguments) -> anyhow::Result
     };
     let pipeline = cluster.get(&name).await?;
     let mut overview = Overview::of(&pipeline, &cluster.pods(&name).await?);
-    let pages = Box::pin(Pages::read(cluster, slice::from_ref(&pipeline))).await;
+    let pages = Box::pin(Pages::read(
+        &cluster.client,
+        &cluster.namespace,
+        slice::from_ref(&pipeline),
+    ))
+    .await;
     overview.memory = Capacity::of(&pipeline, &pages);
     match output {
         Some(format) => say(&written(&overview, format)?),

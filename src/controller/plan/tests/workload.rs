@@ -173,23 +173,6 @@ fn an_inherited_group_gets_a_warning_until_its_spec_opts_in() {
 }
 
 #[test]
-fn a_maxmemory_directive_may_take_more_of_the_limit_where_writes_are_paced() {
-    for (is_paced, size, is_reported) in [
-        (false, 768, false),
-        (false, 769, true),
-        (true, 870, false),
-        (true, 871, true),
-    ] {
-        let mut scene = inherited();
-        request(&mut scene).custom = vec!["maxmemory"];
-        request(&mut scene).is_paced = is_paced;
-        server(&mut scene, 0).usage.max_memory = size * MIB;
-        let (reason, ..) = scene.said(ConditionType::MemorySafe);
-        assert_eq!(reason == "NoHeadroom", is_reported, "{is_paced} {size}");
-    }
-}
-
-#[test]
 fn directives_of_the_spec_take_precedence() {
     let mut scene = inherited();
     request(&mut scene).percent = Some(50);

@@ -10,7 +10,6 @@ use tokio::time::sleep;
 
 use super::{
     chart::{percent, ratio, rounded},
-    cluster::Cluster,
     table::size,
 };
 use crate::api::{AGENT_PORT, Pipeline};
@@ -25,11 +24,11 @@ pub(super) struct Pages(pub(super) BTreeMap<String, String>);
 
 impl Pages {
     /// Leaves out the agents that the user may not ask, or that do not reply in time.
-    pub(super) async fn read(cluster: &Cluster, pipelines: &[Pipeline]) -> Self {
+    pub(super) async fn read(client: &Client, namespace: &str, pipelines: &[Pipeline]) -> Self {
         let mut requests = Vec::new();
         for pod in pipelines.iter().flat_map(data_pods) {
             requests.push(async move {
-                let page = ask(&cluster.client, &cluster.namespace, &pod).await?;
+                let page = ask(client, namespace, &pod).await?;
                 Some((pod, page))
             });
         }

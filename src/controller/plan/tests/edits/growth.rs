@@ -20,13 +20,13 @@ mod volumes;
 
 const GIB: u64 = 1 << 30;
 
-/// A healthy group with 20 MiB of data.
+/// A healthy group with 20 MiB of data, whose `maxmemory` is half of the limit.
 fn group(patch: &Value) -> World {
     let mut world = World::new();
     let resources = json!({ "limits": { "memory": "128Mi" }, "requests": { "memory": "64Mi" } });
     world.spec = json!({
         "maintenance": { "growTo": { "memory": "288Mi", "storage": "3Gi" } },
-        "pipeline": { "replicas": 2, "storage": storage(GIB), "resources": resources },
+        "pipeline": { "replicas": 2, "storage": storage(GIB), "resources": resources, "memory": { "maxMemoryPercent": 50 } },
         "duke": { "replicas": 1 },
     });
     edit(&mut world, patch);
@@ -61,6 +61,24 @@ fn assert_volumes(world: &mut World, gibibytes: u64) {
     heal(world).unwrap();
     for claim in world.cluster.claims.values() {
         assert_eq!(claim.facts.volume.request, Some(gibibytes * GIB));
+    }
+}
+
+#[test]
+fn a_group_with_the_default_share_grows_when_that_fills_up() {
+    let mut world = group(&json!({
+        "maintenance": { "growTo": { "memory": "768Mi" } },
+        "pipeline": { "memory": null, "resources": { "limits": { "memory": "512Mi" } } },
+    }));
+    for (data, limit, max_memory) in [(290, 512, 402), (310, 768, 626)] {
+        fill(&mut world, data);
+        for _ in 0..16 {
+            world.tick().unwrap();
+        }
+        for pod in world.cluster.pods.iter().filter(|it| !it.is_duke) {
+            assert_eq!(pod.facts.memory_limit, Some(limit * MIB));
+            assert_eq!(pod.config["maxmemory"], (max_memory * MIB).to_string());
+        }
     }
 }
 

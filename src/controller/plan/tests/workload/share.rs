@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::{MIB, Request, Scene, managed, max_memory, request, server, setting};
+use super::{ConditionType, MIB, Request, Scene, managed, max_memory, request, server, setting};
 
 /// Lets the agent of each pod report this `pacing`. An agent of an earlier release reports none.
 fn report(scene: &mut Scene, pacing: [Value; 3]) {
@@ -126,5 +126,22 @@ fn the_operator_leaves_a_maxmemory_that_the_agent_has_lowered() {
             .config
             .insert("maxmemory".into(), present.to_string());
         assert_eq!(max_memory(&mut scene), expected);
+    }
+}
+
+#[test]
+fn a_maxmemory_directive_may_take_more_of_the_limit_where_writes_are_paced() {
+    for (is_paced, size, is_reported) in [
+        (false, 768, false),
+        (false, 769, true),
+        (true, 870, false),
+        (true, 871, true),
+    ] {
+        let mut scene = managed();
+        request(&mut scene).custom = vec!["maxmemory"];
+        report(&mut scene, [Some(is_paced); 3].map(possible));
+        server(&mut scene, 0).usage.max_memory = size * MIB;
+        let (reason, ..) = scene.said(ConditionType::MemorySafe);
+        assert_eq!(reason == "NoHeadroom", is_reported, "{is_paced} {size}");
     }
 }

@@ -241,7 +241,7 @@ pub(super) async fn status(
     sharded: &Sharded,
     output: Option<Format>,
 ) -> anyhow::Result<()> {
-    let pages = Pages::read(cluster, &sharded.shards).await;
+    let pages = Pages::read(&cluster.client, &cluster.namespace, &sharded.shards).await;
     let overview = Overview::of(sharded).with_memory(&sharded.shards, &pages);
     match output {
         Some(format) => say(&written(&overview, format)?),
