@@ -27,6 +27,8 @@ const STEP: usize = 2 << 20;
 /// Writes the keys from `ARGV[1]` to just before `ARGV[2]`, with the further arguments in turn as their values.
 const WRITE: &str = "for i = tonumber(ARGV[1]), ARGV[2] - 1 do \
     redis.call('SET', KEYS[1] .. ':' .. i, ARGV[3 + i % (#ARGV - 2)]) end return 1";
+/// Looks up a key often. Each lookup advances the rehashing of the key table.
+const REHASH: &str = "for i = 1, 100000 do redis.call('EXISTS', KEYS[1]) end return 1";
 
 /// What the keys and values look like.
 #[derive(Debug, Args)]
@@ -93,7 +95,7 @@ pub async fn fill_up(
     let values: Vec<String> = shape.sizes.iter().copied().map(noise).collect();
     // A key takes about a hundred bytes more than its value.
     let per_key = shape.sizes.iter().sum::<usize>() / values.len().max(1) + 100;
-    let mut keys = 0;
+    let (mut keys, mut lookups) = (0, 0);
     loop {
         wire.send(&encode(&["INFO", "memory"])?).await?;
         let info = timeout(PATIENCE, wire.next()).await??.concat();
@@ -105,6 +107,14 @@ pub async fn fill_up(
         let target = field("maxmemory:")? / 100 * percent;
         ensure!(target > 0, "the server has no maxmemory");
         let used = field("used_memory:")?.saturating_sub(field("mem_not_counted_for_evict:")?);
+        // A server keeps its old key table beside a doubled one until it has moved every key.
+        if used > target + STEP && lookups < 100 {
+            wire.send(&encode(&["EVAL", REHASH, "1", &shape.prefix])?)
+                .await?;
+            timeout(PATIENCE, wire.next()).await??;
+            lookups += 1;
+            continue;
+        }
         // Half of the room, because the replication backlog may grow by as much as the data.
         let count = (target.saturating_sub(used) / 2).min(STEP) / per_key;
         if count == 0 {
