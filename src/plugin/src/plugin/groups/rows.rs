@@ -334,14 +334,14 @@ mod tests {
         let mut orphan = shard("a", 0);
         orphan["metadata"]["namespace"] = json!("coffee");
         let (shards, parents) = ([shard("a", 0), shard("a", 1), orphan], [parent]);
-        let shares = [("a-s0", 20.0), ("a-s1", 70.0)];
+        let percents = [("a-s0", 20.0), ("a-s1", 70.0)];
         let expected = [
             "tea|a|ShardedPipeline|Resharding|70%|9h|none",
             "coffee|a-s0|Pipeline|Ready|-|-|backups",
         ];
-        assert_eq!(lines(&listed(&shards, &parents, &shares)), expected);
+        assert_eq!(lines(&listed(&shards, &parents, &percents)), expected);
         // The shard that did not reply may be the fullest.
-        let rows = listed(&shards, &parents, &shares[..1]);
+        let rows = listed(&shards, &parents, &percents[..1]);
         assert!(rows[0].memory_used_percent.is_none());
     }
 
