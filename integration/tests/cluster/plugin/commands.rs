@@ -216,6 +216,8 @@ async fn a_person_looks_at_a_group_moves_its_master_and_has_it_restarted() -> Re
 
     let told: Value = serde_json::from_str(&ask(&["status", "-o", "json"]).await?)?;
     ensure!(told["master"]["pod"] == master.name, "{told}");
+    // A server without `maxmemory` has no share to report.
+    group.set(&master.name, ("maxmemory", "1gb")).await?;
     is_listed_among_all_groups(&group).await?;
 
     let said = ask(&["explain"]).await?;

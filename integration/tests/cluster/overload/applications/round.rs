@@ -249,7 +249,11 @@ async fn recover(group: &Group<'_>, round: &Round) -> Result<PodView> {
     let recovered = patiently("the group recovers", within, async || {
         let master = scene.view("demo").await?.master;
         ensure!(!master.is_empty(), "there is no master");
-        scene.redis(&master, &["-n", DATABASE, "FLUSHDB"]).await?;
+        // With `-n`, redis-cli flushes database 0 if a busy server has refused its SELECT.
+        let flush = "redis.call('SELECT', ARGV[1]) return redis.call('FLUSHDB')";
+        scene
+            .redis(&master, &["EVAL", flush, "0", DATABASE])
+            .await?;
         let reply = write(group, &master).await?;
         ensure!(reply == "OK", "{reply}");
         // Without an AOF, crashes in a row end in a start from a snapshot.
