@@ -9,15 +9,20 @@ use crate::bed::SETTLE;
 pub(crate) const REFUSED_LOGINS: &str = "duke_refused_logins_total";
 pub(crate) const REFUSED_HANDSHAKES: &str = "duke_refused_handshakes_total";
 
+/// The value of a metric on a page of them.
+pub(crate) fn sample<'a>(page: &'a str, name: &str) -> Result<&'a str> {
+    let mut lines = page.lines();
+    let value = lines.find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
+    value.with_context(|| format!("the metrics have no {name}"))
+}
+
 impl Group<'_> {
     /// The sum of a counter of all Dukes.
     pub(crate) async fn counted(&self, counter: &str) -> Result<u64> {
         let mut sum = 0;
         for duke in self.dukes().await? {
             let text = self.bed.fetch_from(&duke.ip, 26382, "/metrics").await?;
-            let mut lines = text.lines();
-            let line = lines.find_map(|line| line.strip_prefix(counter)?.strip_prefix(' '));
-            sum += line.context("the counter is told")?.trim().parse::<u64>()?;
+            sum += sample(&text, counter)?.trim().parse::<u64>()?;
         }
         Ok(sum)
     }

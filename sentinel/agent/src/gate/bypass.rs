@@ -8,7 +8,7 @@ use std::time::Duration;
 use tokio::time::timeout;
 
 use super::Gate;
-use crate::link::{LinkError, kept::KeptLink};
+use crate::link::{LinkError, attribute, kept::KeptLink};
 use crate::relay::{application_users, is_own};
 use crate::status::gate::Mode;
 
@@ -27,10 +27,7 @@ struct Direct<'a> {
 impl<'a> Direct<'a> {
     /// `loopback` is the address at which the gate reaches the server.
     fn read(line: &'a str, loopback: IpAddr) -> Option<Self> {
-        let field = |name: &str| {
-            let mut fields = line.split(' ').filter_map(|it| it.split_once('='));
-            fields.find_map(|(key, value)| (key == name).then_some(value))
-        };
+        let field = |name| attribute(line, ' ', name);
         let host = |name| Some(field(name)?.parse::<SocketAddr>().ok()?.ip());
         let (local, user) = (host("laddr")?, field("user")?);
         let is_local = local == loopback || local == std::net::Ipv6Addr::LOCALHOST;

@@ -5,6 +5,8 @@ use std::net::{IpAddr, SocketAddr};
 use std::num::NonZeroU16;
 use std::time::Duration;
 
+use crate::link::attribute;
+
 /// Where the replicas are that have their copy, and were surely heard `within` this time. Other lines are skipped.
 pub(crate) fn read(info: &[u8], within: Duration) -> BTreeSet<SocketAddr> {
     let text = String::from_utf8_lossy(info);
@@ -23,10 +25,7 @@ fn is_numbered(name: &str) -> bool {
 
 /// Reads `ip=10.0.0.2,port=6379,state=online,offset=77,lag=0`.
 fn read_replica(fields: &str, within: Duration) -> Option<SocketAddr> {
-    let field = |name: &str| {
-        let mut fields = fields.split(',').filter_map(|field| field.split_once('='));
-        fields.find_map(|(key, value)| (key == name).then_some(value))
-    };
+    let field = |name| attribute(fields, ',', name);
     let is_whole = field("state")? == "online" && field("type") != Some("rdb-channel");
     // The difference of two times in whole seconds, and so up to one too little. Below zero when the clock was set back.
     let lag: i64 = field("lag")?.parse().ok()?;

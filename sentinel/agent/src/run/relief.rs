@@ -12,7 +12,7 @@ use tracing::debug;
 
 use self::fragmentation::Fragmentation;
 pub(super) use self::pauses::Pauses;
-use crate::link::{field, kept::KeptLink};
+use crate::link::{attribute, field, kept::KeptLink};
 use crate::status::{Kind, Status};
 use crate::supervisor::{Activity, Reading, Supervisor};
 
@@ -53,7 +53,7 @@ impl Info<'_> {
     fn is_syncing(self, was_syncing: bool) -> bool {
         let replicas = || self.0.lines().filter(|it| it.contains(",state="));
         let is_responsive = |line: &str| {
-            let lag = line.split(',').find_map(|it| it.strip_prefix("lag="));
+            let lag = attribute(line, ',', "lag");
             lag.and_then(|it| it.trim().parse().ok()) <= Some(LAG_MAX)
         };
         // A replica acknowledges no offset while it loads. A mover, which has no port, never does.
@@ -173,10 +173,10 @@ impl Relief {
 
 /// The largest output buffer in a `CLIENT LIST`, and the ID of its client.
 fn furthest_behind(clients: &str) -> Option<(u64, &str)> {
-    fn value<'a>(line: &'a str, name: &str) -> Option<&'a str> {
-        line.split(' ').find_map(|it| it.strip_prefix(name))
-    }
-    let read = |line| Some((value(line, "omem=")?.parse().ok()?, value(line, "id=")?));
+    let read = |line| {
+        let buffer = attribute(line, ' ', "omem")?.parse().ok()?;
+        Some((buffer, attribute(line, ' ', "id")?))
+    };
     clients.lines().filter_map(read).max()
 }
 

@@ -15,7 +15,7 @@ use tokio::{process::Command, time::sleep};
 use crate::{
     bed::SETTLE,
     support::{
-        Group,
+        Group, counter,
         diagnosis::step,
         figure,
         group::{CLIENTS, GATE_PORT},
@@ -327,10 +327,5 @@ impl<'a> Full<'a> {
 }
 
 fn sample(page: &str, name: &str) -> Result<f64> {
-    let value = page
-        .lines()
-        .find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
-    Ok(value
-        .with_context(|| format!("the agent has no {name}"))?
-        .parse()?)
+    Ok(counter::sample(page, name)?.parse()?)
 }
