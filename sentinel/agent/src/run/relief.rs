@@ -12,7 +12,7 @@ use tracing::debug;
 
 use self::fragmentation::Fragmentation;
 pub(super) use self::pauses::Pauses;
-use crate::link::{attribute, field, kept::KeptLink};
+use crate::link::{LinkError, attribute, field, kept::KeptLink};
 use crate::status::{Kind, Status};
 use crate::supervisor::{Activity, Reading, Supervisor};
 
@@ -77,6 +77,7 @@ impl Relief {
         let mut readings = memory.reading.subscribe();
         let (mut fragmentation, mut is_syncing) = (Fragmentation::default(), false);
         let (mut prepared, mut synced, mut was_busy) = (None, None, false);
+        let mut may_pause = None;
         loop {
             let reply = self.server.order(&INFO).await.ok();
             let text = reply.as_ref().and_then(|it| it.as_text());
@@ -85,10 +86,15 @@ impl Relief {
                 continue;
             };
             let reading = *readings.borrow_and_update();
-            let can_pace = memory.is_measured() && !pauses::hangs_clients(info.0);
+            if may_pause != Some(true) {
+                let is_safe = memory.is_measured() && !pauses::hangs_clients(info.0);
+                may_pause = self.may_pause(is_safe).await.or(may_pause);
+            }
             let gauges = &self.status.memory;
             gauges.set(info.counted(), info.number("maxmemory"), reading.limit);
-            gauges.set_can_pace(can_pace);
+            if let Some(may_pause) = may_pause {
+                gauges.set_can_pace(may_pause);
+            }
             let run_id = field(info.0, "run_id").map(str::to_owned);
             if reading.limit > 0 && prepared != run_id && self.prepare(info, reading).await {
                 prepared = run_id;
@@ -117,6 +123,18 @@ impl Relief {
             if !(reading.has_fork || is_syncing) {
                 drop(timeout(IDLE_PERIOD, readings.changed()).await);
             }
+        }
+    }
+
+    /// Whether the agent can pause writes, or `None` if the server is busy. A pause of no length changes no other pause.
+    async fn may_pause(&self, is_safe: bool) -> Option<bool> {
+        if !is_safe {
+            return Some(false);
+        }
+        match self.server.order(&["CLIENT", "PAUSE", "0", "WRITE"]).await {
+            Ok(_) => Some(true),
+            Err(LinkError::Refused(error)) if error.starts_with("NOPERM") => Some(false),
+            Err(_) => None,
         }
     }
 
