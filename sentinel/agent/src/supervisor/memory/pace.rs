@@ -28,6 +28,10 @@ const STEP_MAX: f64 = 6.0 * MIB;
 const RATE_MIN: f64 = 2.0 * MIB;
 /// The longest first delay, in seconds. The guard notices a fork late, and the writes until then are not made up for.
 const DELAY_FIRST: f64 = 0.04;
+/// A delay beyond this many seconds is no longer than recent bursts of writes have needed on average.
+const DELAY_SHORT: f64 = 0.08;
+/// The weight of the latest burst in that average.
+const BURST_WEIGHT: f64 = 0.25;
 /// The longest delay, in seconds. It is below the default timeouts of client libraries.
 const DELAY_MAX: f64 = 1.0;
 
@@ -53,6 +57,8 @@ pub(super) struct Pace {
     /// The first and the latest progress.
     progress: (f64, f64),
     delayed_until: Option<f64>,
+    /// The average delay that would have made up for recent bursts.
+    average: Option<f64>,
 }
 
 impl Pace {
@@ -69,6 +75,7 @@ impl Pace {
             expected_end: began + (ASSUMED_START + used / ASSUMED_SPEED).max(least.as_secs_f64()),
             progress: (first.progress, first.progress),
             delayed_until: None,
+            average: None,
         }
     }
 
@@ -94,8 +101,13 @@ impl Pace {
         if self.delayed_until.is_some_and(|it| now < it) || used <= self.line {
             return None;
         }
-        let longest = self.delayed_until.map_or(DELAY_FIRST, |_| DELAY_MAX);
-        let delay = ((used - self.line) / rate).min(longest);
+        let needed = (used - self.line) / rate;
+        let longest = self.delayed_until.map_or(DELAY_FIRST, |_| {
+            let average = self.average.get_or_insert(needed);
+            *average += (needed - *average) * BURST_WEIGHT;
+            average.clamp(DELAY_SHORT, DELAY_MAX)
+        });
+        let delay = needed.min(longest);
         // What this delay does not make up for is taken from the free memory, and lowers the rate.
         self.line = used - rate * delay;
         self.delayed_until = Some(now + delay);

@@ -59,6 +59,24 @@ fn ordinary_load_is_delayed_only_briefly() {
 }
 
 #[test]
+fn one_large_burst_among_small_ones_causes_no_long_delay() {
+    let mut sample = Sample {
+        at: Duration::ZERO,
+        used: 420 << 20,
+        progress: 0.0,
+    };
+    let mut pace = Pace::new(sample, Duration::ZERO, STOP, LIMIT);
+    sample.used += pace.allowance(sample.used);
+    let delays = [512, 512, 512, 2048, 512].map(|kibibytes| {
+        sample.used += kibibytes << 10;
+        let delay = pace.delay(sample).unwrap();
+        sample.at += delay + Duration::from_micros(1);
+        delay.as_millis()
+    });
+    assert_eq!(delays.iter().max(), Some(&80), "{delays:?}");
+}
+
+#[test]
 fn a_server_with_room_or_few_writes_is_not_delayed() {
     for (base, demand) in [(190, 4000), (300, 25), (420, 5)] {
         let outcome = fork(base, 3000, demand);
