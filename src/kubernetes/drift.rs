@@ -18,6 +18,9 @@ const EXACT_LISTS: [&str; 4] = ["addresses", "args", "command", "endpoints"];
 /// Who may connect. What somebody adds anywhere in it lets others in, so that nothing may be added.
 const RULES: &str = "ingress";
 
+/// An added label makes a Service select no pod. `kubectl apply` of an old manifest adds one to a Service that was taken over.
+const SELECTOR: &str = "selector";
+
 /// The first field, as a path, in which `live` does not hold what is `wanted`; none if it holds
 /// everything.
 #[must_use]
@@ -32,6 +35,11 @@ fn compare(key: &str, wanted: &Value, live: Option<&Value>, quantity: bool) -> O
         return (!is_empty(wanted)).then(|| key.to_owned());
     };
     let holds = match (wanted, live) {
+        (Value::Object(wanted), Value::Object(live))
+            if key == SELECTOR && live.len() > wanted.len() =>
+        {
+            false
+        }
         (Value::Object(wanted), Value::Object(live)) => {
             return wanted.iter().find_map(|(inner, value)| {
                 let path = compare(inner, value, live.get(inner), quantity)?;
@@ -149,6 +157,19 @@ mod tests {
             Some("a.b")
         );
         assert_eq!(difference(&of("one"), &of("one")), None);
+    }
+
+    #[test]
+    fn a_label_that_was_added_to_a_selector_is_drift() {
+        let service = |selector: Value| json!({ "spec": { "selector": selector } });
+        let (ours, merged) = (
+            json!({ "role": "master" }),
+            json!({ "role": "master", "app": "old" }),
+        );
+        assert_eq!(
+            difference(&service(ours), &service(merged)).as_deref(),
+            Some("spec.selector")
+        );
     }
 
     #[test]

@@ -10,7 +10,7 @@ use std::{
 
 use serde_json::Value;
 
-use super::{QUANTITIES, compare, join};
+use super::{QUANTITIES, SELECTOR, compare, join};
 use crate::kubernetes::kind::{Object, ObjectId};
 
 /// The fields in which an object differs from the desired one, by path. Values are kept as hashes,
@@ -45,7 +45,7 @@ impl Deviations {
             !items.is_empty() && items.iter().all(|item| item["name"].is_string())
         };
         match (wanted, live) {
-            (Value::Object(wanted), Some(Value::Object(live))) => {
+            (Value::Object(wanted), Some(Value::Object(live))) if key != SELECTOR => {
                 for (key, value) in wanted {
                     self.collect(&join(path, key), key, value, live.get(key), quantity);
                 }
