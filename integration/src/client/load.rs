@@ -59,6 +59,9 @@ pub struct Options {
     /// Writes per second. With 0, each batch follows the reply to the previous one.
     #[arg(long, default_value_t = 200)]
     rate: u32,
+    /// Do not make up for a delay with a larger batch, which would itself take longer.
+    #[arg(long)]
+    steady: bool,
     /// Stop after this many seconds, if no SIGTERM arrives first.
     #[arg(long, default_value_t = 1800)]
     seconds: u64,
@@ -93,6 +96,7 @@ pub(super) async fn run(mut options: Options) -> Result<()> {
         tokio::spawn(subscribe(options.address.clone(), sender));
     }
     let (rate, limit) = (options.rate, Duration::from_secs(options.seconds));
+    let catch_up = if options.steady { PERIOD } else { CATCH_UP };
     let mut generator = Generator::new(options);
     let first = async || generator.write(0).await;
     patiently("a master accepts writes", MASTER_TIMEOUT, first).await?;
@@ -107,7 +111,7 @@ pub(super) async fn run(mut options: Options) -> Result<()> {
         if rate > 0 || reconnecting {
             ticks.tick().await;
         }
-        let due = sent_at.elapsed().min(CATCH_UP) * rate + Duration::from_millis(500);
+        let due = sent_at.elapsed().min(catch_up) * rate + Duration::from_millis(500);
         let count = if rate > 0 {
             u32::try_from(due.as_secs())?
         } else {

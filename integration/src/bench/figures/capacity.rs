@@ -16,7 +16,7 @@ use super::{
 };
 use crate::{
     bench::{PATIENCE, cell, stock},
-    client::load::Load,
+    client::load::{Load, Report},
     cluster::Cluster,
     place, process,
     scene::{PodView, Scene, patiently},
@@ -26,6 +26,8 @@ use crate::{
 const LIMITS: [(&str, u64); 3] = [("256Mi", 256), ("512Mi", 512), ("2Gi", 2048)];
 const SAMPLES_MAX: usize = 3;
 const PERIOD: Duration = Duration::from_millis(100);
+/// The length of each phase after the sync.
+const QUIET: Duration = Duration::from_secs(3);
 /// Every deployment uses these names.
 const WORKLOAD: &str = "pipeline-demo";
 const PODS: [&str; 2] = ["pipeline-demo-0", "pipeline-demo-1"];
@@ -48,6 +50,10 @@ struct Survival {
     sync_ms: u64,
     slowest_ms: u64,
     writes_per_second: u64,
+    /// Without a fork, and without a target rate.
+    most_per_second: u64,
+    /// Absent where nothing fails over.
+    failover_ms: Option<u64>,
 }
 
 struct Deployment<'a> {
@@ -164,6 +170,41 @@ impl<'a> Deployment<'a> {
         }
     }
 
+    /// The most writes per second while no fork runs.
+    async fn flood(&self, keys: &str) -> Result<u64> {
+        sleep(QUIET).await;
+        let mut command = self.client("load")?;
+        command.args(["--keys", keys, "--rate", "0"]);
+        let load = Load::start(command).await?;
+        sleep(QUIET).await;
+        rate(&load.stop().await?)
+    }
+
+    /// The write gap of a Sentinel client when the master is killed, in milliseconds.
+    async fn fail_over(&self, keys: &str) -> Result<Option<u64>> {
+        if self.kind == Kind::Plain {
+            return Ok(None);
+        }
+        // A full store is not Ready.
+        patiently("the group is whole", PATIENCE, async || {
+            self.scene.whole(NAME, 2).await
+        })
+        .await?;
+        let dukes = format!(
+            "duke-{NAME}.{}.svc.cluster.local:26379",
+            self.scene.namespace
+        );
+        let mut command = self.cluster.command_in_node(CLIENTS, place::program()?)?;
+        command.args(["load", &dukes, "--sentinel", "--keys", keys]);
+        let load = Load::start(command).await?;
+        sleep(QUIET).await;
+        self.cluster
+            .kill_server(&self.scene.namespace, &self.master.name)
+            .await?;
+        sleep(QUIET).await;
+        Ok(Some(load.stop().await?.gap.as_millis().try_into()?))
+    }
+
     async fn sample(self, mebibytes: u64) -> Result<Sample> {
         patiently("the replica is in sync", PATIENCE, async || {
             ensure!(is_linked(&self.replica_info().await?), "its link is down");
@@ -174,15 +215,16 @@ impl<'a> Deployment<'a> {
         let info = self.info(&self.master.name).await?;
         let data = number(&info, "used_memory")? - number(&info, "mem_total_replication_buffers")?;
         let mut command = self.client("load")?;
-        command.args(["--keys", keys.trim(), "--rate", "10000"]);
+        command.args(["--keys", keys.trim(), "--rate", "10000", "--steady"]);
         let load = Load::start(command).await?;
         let survival = if let Some(sync) = Box::pin(self.sync()).await? {
             let report = load.stop().await?;
-            let elapsed_ms = u64::try_from(report.elapsed.as_millis())?.max(1);
             Some(Survival {
                 sync_ms: sync.as_millis().try_into()?,
                 slowest_ms: report.longest_pause.as_millis().try_into()?,
-                writes_per_second: u64::from(report.acknowledged) * 1000 / elapsed_ms,
+                writes_per_second: rate(&report)?,
+                most_per_second: Box::pin(self.flood(keys.trim())).await?,
+                failover_ms: Box::pin(self.fail_over(keys.trim())).await?,
             })
         } else {
             drop(load);
@@ -194,6 +236,11 @@ impl<'a> Deployment<'a> {
             survival,
         })
     }
+}
+
+fn rate(report: &Report) -> Result<u64> {
+    let elapsed_ms = u64::try_from(report.elapsed.as_millis())?.max(1);
+    Ok(u64::from(report.acknowledged) * 1000 / elapsed_ms)
 }
 
 fn field<'a>(info: &'a str, name: &str) -> Option<&'a str> {
@@ -210,12 +257,14 @@ fn is_linked(info: &str) -> bool {
     field(info, "master_link_status") == Some("up")
 }
 
-const ROWS: [&str; 5] = [
+const ROWS: [&str; 7] = [
     "data, %",
     "OOM-killed",
     "full sync, ms",
     "slowest write, ms",
     "writes per second",
+    "without a fork, writes per second",
+    "killed master, ms",
 ];
 
 fn cells(samples: &[Sample]) -> [String; ROWS.len()] {
@@ -228,6 +277,13 @@ fn cells(samples: &[Sample]) -> [String; ROWS.len()] {
         spread(&all(|it| it.sync_ms)),
         spread(&all(|it| it.slowest_ms)),
         cell(&all(|it| it.writes_per_second), 50),
+        cell(&all(|it| it.most_per_second), 50),
+        spread(
+            &survivals
+                .iter()
+                .filter_map(|it| it.failover_ms)
+                .collect::<Vec<_>>(),
+        ),
     ]
 }
 
