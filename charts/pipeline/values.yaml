@@ -6,7 +6,7 @@ size: single
 # shards: 3
 # spreadMasters: true
 
-# Memory request and limit of each server. About 40% of it is available for data.
+# Memory request and limit of each server. The data gets 66% of 256Mi, 75% of 512Mi and 80% from 1Gi.
 memory: 256Mi
 
 # store: rejects writes when memory is full, and logs each write to the volume.

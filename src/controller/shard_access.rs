@@ -6,6 +6,7 @@ use k8s_openapi::api::core::v1::Secret;
 
 use crate::{
     api::{Pipeline, access::ClientAccess, shard},
+    certificate::peer_names,
     kubernetes::store::Caches,
     redis_client::{Credentials, Tls},
     render::{
@@ -74,6 +75,6 @@ fn connector(pipeline: &Pipeline, secret: &Secret) -> Option<Tls> {
         ..
     } = Bundle::read(secret)?;
     let namespace = pipeline.metadata.namespace.as_deref()?;
-    let hosts = pipeline.names().own_hosts(namespace);
+    let hosts = peer_names(&certificate, &pipeline.names(), namespace);
     Tls::new(&certificate, &authorities, &hosts, BTreeSet::new()).ok()
 }

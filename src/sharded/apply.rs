@@ -111,7 +111,12 @@ impl Executor<'_> {
     /// `notes` get those of the plan once its commands have succeeded.
     pub(super) async fn carry_out(&self, plan: &Plan, notes: &mut Notes) -> Result<(), Error> {
         let shared = &self.observed.shared;
-        let objects = [&shared.create, &shared.update, &shared.delete];
+        let objects = [
+            &shared.create,
+            &shared.awaited,
+            &shared.update,
+            &shared.delete,
+        ];
         let has_objects = plan.writes_shared && objects.iter().any(|it| !it.is_empty());
         let mut parent = self.observed.parent.clone();
         let is_news = parent.status.as_ref() != Some(&plan.status);
@@ -236,6 +241,10 @@ impl Executor<'_> {
             if let Creation::Foreign(why) = created.map_err(refused(&object.id()))? {
                 return Err(Error::Foreign(object.id().to_string(), why));
             }
+        }
+        for object in &shared.awaited {
+            let created = writer.create(object, true).await;
+            created.map_err(refused(&object.id()))?;
         }
         for object in &shared.delete {
             let (id, uid) = (object.id(), object.meta().uid.clone().unwrap_or_default());

@@ -112,6 +112,8 @@ impl Observation {
 #[derive(Clone, Debug, Default)]
 pub(super) struct SharedChanges {
     pub(super) create: Vec<Object>,
+    /// The Services to create unless they exist. A standby takes those of its source over at the cut-over.
+    pub(super) awaited: Vec<Object>,
     pub(super) update: Vec<Object>,
     pub(super) delete: Vec<Object>,
     /// Whether an object is missing or was rendered for another spec.

@@ -21,7 +21,7 @@ use crate::{
     controller::desired_state::encryption::{self, Facts, Known},
     kubernetes::{
         drift,
-        kind::Object,
+        kind::{Kind, Object},
         store::{Caches, named_secret::Reading},
     },
     render::{binding, client, hash, service, tls},
@@ -82,6 +82,7 @@ pub(super) fn changes(
                     "Pipeline {name} uses the name of {id}; choose another name, or delete that Pipeline if you do not need its data"
                 ));
             }
+            None if is_awaited(observed, &object) => changes.awaited.push(object),
             None => {
                 changes.is_behind = true;
                 changes.create.push(object);
@@ -89,6 +90,15 @@ pub(super) fn changes(
         }
     }
     changes
+}
+
+/// Whether the object may still belong to the source of a standby.
+fn is_awaited(observed: &Observation, object: &Object) -> bool {
+    let template = &observed.parent.spec.template;
+    let mut services = template.services.additional.iter();
+    template.standby.is_some()
+        && object.kind() == Kind::Service
+        && services.any(|it| object.meta().name.as_ref() == Some(&it.name))
 }
 
 fn is_owned(observed: &Observation, object: &Object) -> bool {

@@ -3474,7 +3474,7 @@ spec:
                   additional:
                     description: |-
                       More ClusterIP Services, for clients that expect another name. Generated certificates
-                      include these names. The operator never takes over an existing Service.
+                      include these names. The operator never takes over an existing Service, but a standby waits for the plugin to hand one over.
                     items:
                       description: An additional Service.
                       properties:
@@ -3488,6 +3488,13 @@ spec:
                               the prefixes pipeline- and duke- are reserved for generated Services; choose
                               another name
                             rule: "!self.startsWith('pipeline-') && !self.startsWith('duke-')"
+                        port:
+                          description: The Service's port. Defaults to 6379, or to 26379 for `Discovery`.
+                          format: int32
+                          maximum: 65535.0
+                          minimum: 1.0
+                          nullable: true
+                          type: integer
                         target:
                           description: The pods that the Service selects. `Discovery` means the Dukes.
                           enum:
@@ -3495,6 +3502,15 @@ spec:
                           - Replicas
                           - Discovery
                           type: string
+                        tlsPort:
+                          description: >-
+                            The port for TLS clients of the servers. Defaults to 6380. If it equals `port`,
+                            the Service has no plaintext port.
+                          format: int32
+                          maximum: 65535.0
+                          minimum: 1.0
+                          nullable: true
+                          type: integer
                       required:
                       - name
                       - target
@@ -3628,6 +3644,13 @@ spec:
                     maxLength: 40
                     minLength: 1
                     type: string
+                  parentServices:
+                    description: >-
+                      The parent's additional Services, whose names a certificate in `tls.secretName`
+                      may have.
+                    items:
+                      type: string
+                    type: array
                   slots:
                     default: ""
                     description: >-

@@ -170,7 +170,6 @@ fn client(
     plain: BTreeSet<IpAddr>,
     known: &mut Option<Tls>,
 ) -> Tls {
-    let hosts = facts.names.own_hosts(facts.namespace);
     let Some(Offer {
         certificate,
         authorities,
@@ -178,6 +177,7 @@ fn client(
     else {
         return Tls::without_certificate(plain);
     };
+    let hosts = certificate::peer_names(certificate, facts.names, facts.namespace);
     let same = known.take();
     let same = same.filter(|tls| tls.is_of(certificate, authorities, &hosts));
     *known = same.or_else(|| Tls::new(certificate, authorities, &hosts, BTreeSet::new()).ok());

@@ -219,9 +219,14 @@ pub struct Troubles {
     pub rewritten: Vec<String>,
 }
 
-/// What keeps objects from being as they are wanted.
+/// What keeps objects from being as they are wanted. The `awaited` Services may still belong to the source of a standby.
 #[must_use]
-pub fn troubles(changes: &Changes, state: &ObjectsState, outcomes: &Outcomes) -> Troubles {
+pub fn troubles(
+    changes: &Changes,
+    awaited: &[String],
+    state: &ObjectsState,
+    outcomes: &Outcomes,
+) -> Troubles {
     let rewritten = changes.desired.iter().filter_map(|id| {
         let paths = state.baselines.rewritten(id)?;
         Some(format!("admission control rewrote {paths} of {id}"))
@@ -241,10 +246,11 @@ pub fn troubles(changes: &Changes, state: &ObjectsState, outcomes: &Outcomes) ->
         let Some(message) = refusal.message.clone().filter(|_| is_news) else {
             continue;
         };
-        if refusal.is_foreign {
-            troubles.foreign.push(message);
-        } else {
+        let service = target.strip_prefix("Service/");
+        if !refusal.is_foreign {
             troubles.refused.push(message);
+        } else if !awaited.iter().any(|it| Some(it.as_str()) == service) {
+            troubles.foreign.push(message);
         }
     }
     troubles

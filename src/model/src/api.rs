@@ -36,6 +36,7 @@ pub(crate) mod schedule;
 pub mod shard;
 pub mod shard_backup;
 pub mod sharded;
+pub mod share;
 pub mod slots;
 #[expect(
     unreachable_pub,

@@ -15,6 +15,8 @@ use rustls::{
 };
 use webpki::{EndEntityCert, KeyUsage};
 
+use crate::api::names::Names;
+
 pub use authority::Authority;
 
 mod authority;
@@ -248,6 +250,24 @@ pub fn missing_names(certificate: &Certificate, names: &[String]) -> Vec<String>
     };
     let is_missing = |name: &&String| holds_one_of(&own, std::slice::from_ref(*name)).is_err();
     names.iter().filter(is_missing).cloned().collect()
+}
+
+/// The names by which the members of a group recognise each other, while they present `certificate`.
+///
+/// It was accepted for one of the group's hosts. If that host's Service has since left the spec, the certificate's other names
+/// in the namespace count too, so that the edit disconnects no member.
+#[must_use]
+pub fn peer_names(certificate: &Certificate, names: &Names, namespace: &str) -> Vec<String> {
+    let mut hosts = names.own_hosts(namespace);
+    if missing_names(certificate, &hosts).len() == hosts.len()
+        && let Ok(own) = CertificateDer::from_pem_slice(certificate.chain.as_bytes())
+        && let Ok(own) = EndEntityCert::try_from(&own)
+    {
+        let is_local = |name: &&str| name.split('.').nth(1) == Some(namespace);
+        let local = own.valid_dns_names().filter(is_local);
+        hosts.extend(local.map(|name| name.replacen('*', "any", 1)));
+    }
+    hosts
 }
 
 /// Whether a certificate holds one of these names.

@@ -20,7 +20,7 @@ use serde::Serialize;
 use serde_json::json;
 
 use self::{
-    arguments::{Arguments, Command, Format, ImportArguments, LogArguments, StatusArguments},
+    arguments::{Arguments, Command, Format, LogArguments, StatusArguments},
     capacity::{Capacity, Pages},
     cluster::Cluster,
     coverage::Coverage,
@@ -54,6 +54,7 @@ mod kubectl;
 mod lifecycle;
 mod manifest;
 mod memory;
+mod migrate;
 mod order;
 mod progress;
 mod promote;
@@ -64,6 +65,7 @@ mod report;
 mod screen;
 mod session;
 mod sharded;
+mod survey;
 mod table;
 mod terminal;
 mod time;
@@ -71,10 +73,6 @@ mod top;
 mod undo;
 mod watch;
 mod writes;
-
-/// The exit code of an import that could not keep everything.
-/// Wrong arguments end with 2.
-const SOMETHING_LEFT_OUT: u8 = 3;
 
 /// How long a verb may be silent.
 const SILENCE: Duration = Duration::from_secs(2);
@@ -143,7 +141,10 @@ async fn dispatch(arguments: Arguments) -> anyhow::Result<ExitCode> {
             Box::pin(backup::run(command, namespace.clone(), context.clone())).await
         }
         Command::Report { name, file } => write_report(&cluster.await?, name, file).await,
-        Command::Import(arguments) => return import_from(&arguments),
+        Command::Import(arguments) => {
+            return Box::pin(import::command::run(cluster, &arguments)).await;
+        }
+        Command::Migrate(arguments) => Box::pin(migrate::run(&cluster.await?, &arguments)).await,
         Command::Completion => say(completion::PROGRAM),
         Command::Complete { words } => say(&completion::answer(words).await),
         Command::Drill(arguments) => {
@@ -334,30 +335,6 @@ fn save_report(report: &Report, name: &str, file: Option<PathBuf>) -> anyhow::Re
         "{}\n{files}{missing}The archive contains no Secret data. Review the logs before sharing it.\n",
         file.display()
     ))
-}
-
-/// Prints Pipelines, and what they lack on the standard error. Needs no cluster.
-fn import_from(arguments: &ImportArguments) -> anyhow::Result<ExitCode> {
-    let request = import::Request {
-        name: &arguments.name,
-        follow: arguments.follow,
-        shards: arguments.shards,
-        one_pod: arguments.one_pod,
-    };
-    let import = import::run(&manifest::read_text(arguments.file.as_deref())?, request)?;
-    say(&import.yaml()?)?;
-    for hint in import.notes.iter().map(String::as_str).chain(import.hint) {
-        writeln!(io::stderr(), "{hint}").context("printing a hint")?;
-    }
-    if import.omitted.is_empty() {
-        return Ok(ExitCode::SUCCESS);
-    }
-    let omitted = import.omitted.iter().map(|one| format!("  {one}\n"));
-    let omitted: String = omitted.collect();
-    io::stderr()
-        .write_all(format!("Review these settings:\n{omitted}").as_bytes())
-        .context("printing the settings to review")?;
-    Ok(ExitCode::from(SOMETHING_LEFT_OUT))
 }
 
 /// Says on the standard error what is being done, for as long as that takes.

@@ -73,6 +73,13 @@ fn from_template(observed: &Observation, index: u16) -> PipelineSpec {
     spec
 }
 
+/// The additional Services that the user's own certificate may be issued for.
+fn certified_services(template: &PipelineSpec) -> Vec<String> {
+    let is_own = template.tls.iter().any(|it| it.secret_name.is_some());
+    let services = template.services.additional.iter().filter(|_| is_own);
+    services.map(|it| it.name.clone()).collect()
+}
+
 /// What the shards need.
 #[derive(Debug, Default)]
 pub(super) struct Changes {
@@ -198,6 +205,7 @@ impl Renderer<'_> {
         let slots = self.record.shards.get(usize::from(index));
         let step = self.record.step.clone();
         let mut shard = ShardSpec {
+            parent_services: certified_services(&parent.spec.template),
             parent: parent.name_any(),
             index,
             slots: slots.cloned().unwrap_or_default(),

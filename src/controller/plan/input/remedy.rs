@@ -3,7 +3,7 @@
 //! Messages name a Pipeline's fields and commands. [`adapt`] rewrites them for a shard or a Helm release when the status is complete.
 
 use super::Requirements;
-use crate::api::{PipelineStatus, maintenance::growth::GrowTo};
+use crate::api::{PipelineStatus, maintenance::growth::GrowTo, share};
 
 /// The fields of a Pipeline's spec that a sharded Pipeline has in its template.
 const TEMPLATE_FIELDS: [&str; 24] = [
@@ -83,10 +83,7 @@ impl Growable {
         if bound.is_none() {
             return format!("raise {field}");
         }
-        let above = present.map(|it| match it.div_ceil(1 << 20) {
-            size if size.is_multiple_of(1024) => format!(" above {}Gi", size / 1024),
-            size => format!(" above {size}Mi"),
-        });
+        let above = present.map(|it| format!(" above {}", share::quantity(it)));
         let above = above.unwrap_or_default();
         // Growth raises the request too. A new limit in the spec would return to the spec's small request.
         let request = match self {
@@ -133,7 +130,8 @@ pub(crate) fn more_max_memory(desired: &Requirements) -> String {
 pub(crate) fn more_headroom(desired: &Requirements) -> String {
     let sizing = desired.config.sizing.as_ref();
     let Some((sizing, limit)) = sizing.and_then(|it| Some((it, it.limit?))) else {
-        return "set a memory request and limit of at least 1.5 times the data size in spec.pipeline.resources".to_owned();
+        return "set a memory request and limit of twice the data size in spec.pipeline.resources"
+            .to_owned();
     };
     // A `maxmemory` directive would stop growth.
     let lower = if sets_max_memory(desired) {

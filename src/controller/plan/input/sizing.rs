@@ -7,6 +7,7 @@ use crate::{
         gate::Limits,
         quantity,
         resolved::{Data, Storage},
+        share,
     },
     render::server_config::{DISKLESS_LOAD, NO_COMPRESSION},
 };
@@ -37,9 +38,6 @@ pub(crate) const DERIVED: [&str; 7] = [
     VALUE_SIZE,
     TRACKED_KEYS,
 ];
-/// What a paced server keeps free of data besides an eighth of its limit: the server's and the agent's own memory, and the
-/// least with which a fork advances.
-const RESERVE_FIXED: u64 = 46 * MIB;
 /// Below this memory limit, a full sync takes only seconds with the default settings.
 const FAST_SYNC_LIMIT: u64 = 512 * MIB;
 
@@ -132,8 +130,7 @@ impl Request {
             None if self.is_paced => {
                 let gate = self.has_gate.then(|| Limits::within(limit, None).bytes());
                 let own = usable.saturating_sub(gate.unwrap_or(0));
-                let reserve = (RESERVE_FIXED + own / 8).max(own / 6);
-                (own.saturating_sub(reserve) / MIB * MIB).max(usable / 2)
+                share::paced(own).max(usable / 2)
             }
             None => usable / 2,
         };

@@ -103,7 +103,9 @@ impl Writes {
             && surplus.is_empty()
             && outcomes.refusals.is_empty()
             && !changes.desired.iter().any(|id| has_open_drift(id, state));
-        let troubles = troubles(&changes, state, outcomes);
+        let is_standby = now.desired.master.follow.has_standby;
+        let awaited = is_standby.then(|| now.desired.names.additional_services());
+        let troubles = troubles(&changes, awaited.unwrap_or_default(), state, outcomes);
         let held = unsafe_to_write(now, sizing, outcomes).into_iter();
         for id in held.chain(old_pods::withheld(now, state)) {
             changes.hold_back(&id);

@@ -271,7 +271,7 @@ fn unprotected(now: &GroupView<'_>, sizing: &Sizing) -> Finding {
         let (reason, reserved) = (Reason::AboveRequest, request?.reserved?);
         let message = format!(
             "the data is near or above the memory request of {}, so nodes that run short of memory may evict all copies at \
-             once; set a memory request and limit of 1.5 times the data size, and at least 256Mi, in spec.pipeline.resources",
+             once; set a memory request and limit of twice the data size, and at least 256Mi, in spec.pipeline.resources",
             mebibytes(reserved)
         );
         let is_above = usage.dataset >= reserved / 100 * threshold(now, reason);
@@ -287,7 +287,7 @@ fn unprotected(now: &GroupView<'_>, sizing: &Sizing) -> Finding {
         };
         let message = format!(
             "the servers have a memory limit of {} and no maxmemory, so growing data gets all of them OOM-killed at once; \
-             {change}, after raising the limit to at least 1.5 times the data size",
+             {change}, after raising the limit to twice the data size",
             mebibytes(limit)
         );
         return Some((Reason::NoMaxMemory, message));

@@ -199,7 +199,9 @@ impl ApiRequest {
     /// See [`Action::request`].
     pub(super) fn identity(&self) -> (String, String) {
         match self {
-            Self::Adopt { object, .. } | Self::Apply(object) | Self::Create(object) => {
+            // The object was foreign until now, and the refusal of its creation must not delay this.
+            Self::Adopt { object, uid, .. } => (object.id().to_string(), uid.clone()),
+            Self::Apply(object) | Self::Create(object) => {
                 // New passwords do not make another request of it.
                 let content = if object.kind() == Kind::Secret {
                     ""

@@ -112,7 +112,8 @@ impl Record {
 }
 
 /// A volume holds the base of an AOF, as much again of later writes, their rewrite and a snapshot.
-fn volume_for(memory: u64) -> u64 {
+#[must_use]
+pub fn volume_for(memory: u64) -> u64 {
     memory.saturating_mul(4)
 }
 

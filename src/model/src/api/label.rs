@@ -67,6 +67,8 @@ pub const DEFAULTS: &str = "kubernetes.lol/defaults";
 pub const RESTARTED_AT: &str = "kubectl.kubernetes.io/restartedAt";
 /// Annotation of a Pipeline or sharded Pipeline from the chart: the paths of the Helm values that set its spec, separated by spaces.
 pub const CHART_VALUES: &str = "kubernetes.lol/chart-values";
+/// Annotation of a group: what `kubectl pipeline migrate` has moved into it.
+pub const MIGRATION: &str = "kubernetes.lol/migration";
 /// Annotation of a disruption budget that allows nothing: why.
 pub const CLOSED_BECAUSE: &str = "kubernetes.lol/closed-because";
 /// Annotation of a Pipeline, set by a human and removed by the operator: the data pod that becomes

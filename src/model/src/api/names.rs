@@ -62,6 +62,12 @@ impl Names {
         }
     }
 
+    /// The Services of `spec.services.additional`.
+    #[must_use]
+    pub fn additional_services(&self) -> &[String] {
+        &self.additional_services
+    }
+
     /// Adds the hosts of external Services to [`Self::hosts`].
     #[must_use]
     pub fn with_external_hosts(mut self, hosts: Vec<String>) -> Self {
@@ -183,8 +189,7 @@ impl Names {
         let endings = ["svc", "svc.cluster.local"].map(|ending| format!("{namespace}.{ending}"));
         let endings = endings.into_iter().chain([namespace.to_owned()]);
         let endings: Vec<String> = endings.collect();
-        let hosts = services
-            .iter()
+        let hosts = (services.iter().chain(&self.additional_services))
             .flat_map(|service| endings.iter().map(move |end| format!("{service}.{end}")));
         let parent = self.parent.as_deref().map(Self::new);
         hosts

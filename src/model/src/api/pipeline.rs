@@ -227,12 +227,13 @@ impl Pipeline {
     /// The names of its objects and hosts.
     #[must_use]
     pub fn names(&self) -> Names {
-        let additional = self.spec.services.additional.iter();
+        let additional = self.spec.services.additional.iter().map(|it| &it.name);
+        let of_parent = self.spec.shard.iter().flat_map(|it| &it.parent_services);
         Names::new(self.metadata.name.as_deref().unwrap_or_default())
             .with_parent(self.spec.shard.as_ref().map(|it| it.parent.clone()))
             .with_dns(
                 self.spec.networking.cluster_domain.clone(),
-                additional.map(|service| service.name.clone()).collect(),
+                additional.chain(of_parent).cloned().collect(),
             )
     }
 }
@@ -559,7 +560,7 @@ pub struct ServicesSpec {
     pub discovery: ServiceOptions,
 
     /// More ClusterIP Services, for clients that expect another name. Generated certificates
-    /// include these names. The operator never takes over an existing Service.
+    /// include these names. The operator never takes over an existing Service, but a standby waits for the plugin to hand one over.
     #[schemars(length(max = 16))]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

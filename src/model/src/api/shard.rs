@@ -20,6 +20,9 @@ pub struct ShardSpec {
     /// Number of the shard, from 0. Immutable.
     #[schemars(with = "i32", range(min = 0, max = 31))]
     pub index: u16,
+    /// The parent's additional Services, whose names a certificate in `tls.secretName` may have.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub parent_services: Vec<String>,
     /// Hash slots of the shard, such as `0-5460,6000`. An open step does not change them yet.
     #[schemars(with = "String")]
     #[serde(default)]

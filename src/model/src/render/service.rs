@@ -146,7 +146,23 @@ pub fn additional(resolved: &Resolved) -> impl Iterator<Item = Service> {
             ServiceTarget::Replicas => (Component::Data, label::ROLE_REPLICA),
             ServiceTarget::Discovery => (Component::Duke, label::ROLE_DUKE),
         };
-        by_role(resolved, component, service.name.clone(), role)
+        let mut rendered = by_role(resolved, component, service.name.clone(), role);
+        let ports = rendered.spec.as_mut().and_then(|it| it.ports.as_mut());
+        if let Some(ports) = ports {
+            for port in ports.iter_mut() {
+                let is_tls = port.name.as_deref() == Some(REDIS_TLS);
+                let own = if is_tls {
+                    service.tls_port
+                } else {
+                    service.port
+                };
+                port.port = own.map_or(port.port, i32::from);
+            }
+            if matches!(ports.as_slice(), [plain, tls] if plain.port == tls.port) {
+                ports.remove(0);
+            }
+        }
+        rendered
     })
 }
 

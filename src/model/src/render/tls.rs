@@ -14,7 +14,7 @@ use k8s_openapi::{ByteString, api::core::v1::Secret};
 use super::{hash, metadata};
 use crate::{
     api::{ClientAuth, REDIS_PORT, REDIS_TLS_PORT, label::Component, resolved::Resolved},
-    certificate::{Authority, Certificate, expiry, split},
+    certificate::{Authority, Certificate, expiry, peer_names, split},
 };
 
 pub mod certificate;
@@ -137,7 +137,7 @@ impl Bundle {
         let server = lines(&[&files[..], &self.switches()[..], &socket].concat());
         let asks = [("tls-auth-clients", self.asks().to_owned())];
         let duke = lines(&[&files[..], &asks].concat());
-        let names = resolved.names.own_hosts(&resolved.namespace);
+        let names = peer_names(&self.certificate, &resolved.names, &resolved.namespace);
         let names = names.join("\n");
         let data = [
             (CERTIFICATE.to_owned(), chain.clone()),

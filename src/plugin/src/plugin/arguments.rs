@@ -4,11 +4,10 @@ use std::path::PathBuf;
 
 use clap::{Args, Parser, Subcommand, ValueEnum, ValueHint};
 
-use crate::api::shard::SHARDS_MAX;
-
 pub(crate) mod backup;
 pub(crate) mod data;
 pub(crate) mod promote;
+pub(crate) mod source;
 
 /// Inspect and operate Pipelines: highly available Redis and Valkey groups.
 #[derive(Clone, Debug, Parser)]
@@ -135,16 +134,20 @@ pub(crate) enum Command {
         #[arg(short, long, value_name = "FILE", value_hint = ValueHint::FilePath)]
         file: Option<PathBuf>,
     },
-    /// Convert another operator's manifests or a chart's values to Pipelines.
+    /// Print a Pipeline, or values for our chart, for a running Redis or for another operator's manifests or a chart's values.
     ///
-    /// Reads `RedisFailover`, `RedisReplication`, `Redis`, `RedisCluster` and `ValkeyCluster` manifests, and values of the
-    /// Bitnami, Valkey project, OT-CONTAINER-KIT and redis-ha charts, also inside Flux, Argo CD and umbrella charts. A cluster
-    /// becomes a sharded Pipeline. Prefer the output of
-    /// `helm get values RELEASE --all`. If values do not identify their chart, add a line such as `chart: bitnami/redis`.
+    /// With service/NAME, the command asks the servers behind that Service, whatever deployed them. It also reads `RedisFailover`,
+    /// `RedisReplication`, `Redis`, `RedisCluster` and `ValkeyCluster` manifests, and values of the Bitnami, Valkey project,
+    /// OT-CONTAINER-KIT and redis-ha charts, also inside Flux, Argo CD and umbrella charts. A cluster becomes a sharded Pipeline.
     ///
     /// The command copies no data and does not change the cluster. The exit code is 0 for a complete conversion, 3 if standard
     /// error lists settings to review, and 1 for unusable input.
-    Import(ImportArguments),
+    Import(source::ImportArguments),
+    /// Move a running Redis or Valkey into a new group, which takes over its Services.
+    ///
+    /// Shows its plan and asks. It then creates a standby, waits for the sync, fences the source and switches the Services.
+    /// Applications keep their address and login, and lose no acknowledged write. You can interrupt the command and run it again.
+    Migrate(source::MigrateArguments),
     /// Print the shell completion script
     ///
     /// Requires kubectl 1.26 or later with its own completion enabled. Install the script on your PATH:
@@ -199,26 +202,6 @@ pub(crate) struct StatusArguments {
     /// Output format. Defaults to text.
     #[arg(short, long, value_enum)]
     pub(crate) output: Option<Format>,
-}
-
-#[derive(Args, Clone, Debug, Eq, PartialEq)]
-pub(crate) struct ImportArguments {
-    /// File to read. Defaults to standard input.
-    #[arg(value_name = "FILE", value_hint = ValueHint::FilePath)]
-    pub(crate) file: Option<PathBuf>,
-    /// Name of the result when converting chart values or a Pipeline.
-    #[arg(long, default_value = "redis", value_hint = ValueHint::Other)]
-    pub(crate) name: String,
-    /// Make the Pipeline a standby of the old deployment. For chart values, --name must be the release name.
-    #[arg(long)]
-    pub(crate) follow: bool,
-    /// Write a sharded Pipeline with this many shards, from any source or from a Pipeline. A cluster defaults to its own number.
-    #[arg(long, value_name = "NUMBER", value_hint = ValueHint::Other)]
-    #[arg(value_parser = clap::value_parser!(u16).range(1..=i64::from(SHARDS_MAX)))]
-    pub(crate) shards: Option<u16>,
-    /// Convert a source with one server to a group of one pod, without a separate Duke pod.
-    #[arg(long, conflicts_with = "shards")]
-    pub(crate) one_pod: bool,
 }
 
 /// Whose logs, and how much of them.

@@ -68,7 +68,7 @@ fn offer(words: Vec<String>, pipelines: &[String]) -> String {
     let mut command = super::command();
     let verbs: Vec<String> = command
         .get_subcommands()
-        .filter(|verb| verb.get_name() != "import")
+        .filter(|verb| !["import", "migrate"].contains(&verb.get_name()))
         .filter(|verb| verb.get_arguments().any(|known| known.get_id() == "name"))
         .map(|verb| verb.get_name().to_owned())
         .collect();

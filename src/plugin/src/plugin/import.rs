@@ -1,26 +1,26 @@
-//! Converts the manifests and chart values of other Redis deployments to Pipelines and `ShardedPipeline`s. Pure.
+//! Converts other Redis deployments to Pipelines and `ShardedPipeline`s. Pure, except for `command`.
 //!
-//! `input` parses the text and `source` identifies what it describes. One module per source then
-//! moves settings into a `Conversion`, which reports whatever is left over. `validate` checks the
+//! Every source is described by a `Conversion`. `running` fills one from the survey of a Service. For a file, `input` parses the
+//! text and `source` identifies what it describes, and one module per source then moves its settings over. `validate` checks the
 //! result against the operator's rules and the CRD's limits.
-
-use std::collections::BTreeSet;
 
 use anyhow::{Context as _, bail};
 use kube::ResourceExt as _;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use self::{conversion::Conversion, omission::Omissions};
-use crate::api::{Pipeline, ShardedPipeline, ShardedPipelineSpec, yaml};
+use crate::api::{Pipeline, ShardedPipeline, ShardedPipelineSpec, share, yaml};
 
 pub(super) use self::{
     input::{BYTES_MAX, decode, documents},
     omission::Omission,
+    running::{Needs, NewSecret, Running, default_name},
     source::Request,
 };
 
 mod acl;
 mod chart;
+pub(super) mod command;
 mod conversion;
 mod follow;
 mod input;
@@ -37,6 +37,7 @@ mod redis_cluster;
 mod redis_failover;
 mod redis_ha;
 mod redis_replication;
+mod running;
 mod server;
 mod server_version;
 mod shard_image;
@@ -46,10 +47,11 @@ mod tree;
 mod validate;
 mod valkey_chart;
 mod valkey_cluster;
+mod values;
 mod wrapper;
 
 /// The result of an import.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Import {
     /// In input order.
     pub(super) pipelines: Vec<Pipeline>,
@@ -79,6 +81,81 @@ impl Import {
         }
         Ok(texts.join("---\n"))
     }
+
+    /// The only group, as values of the chart `pipeline`.
+    pub(super) fn values(&self) -> anyhow::Result<String> {
+        match (self.pipelines.as_slice(), self.clusters.as_slice()) {
+            ([only], []) => values::write(only, None),
+            ([], [only]) => values::write(&only.as_pipeline(), Some(only.spec.shards)),
+            _ => bail!(
+                "the input describes several groups, but the chart creates one; import each by itself"
+            ),
+        }
+    }
+
+    fn omit(&mut self, field: String, why: String) {
+        self.omitted.push(Omission::new(field, why));
+    }
+
+    /// Turns the description of a source into a group.
+    fn add(&mut self, mut job: Conversion, request: Request<'_>) -> anyhow::Result<()> {
+        if let Some(size) = request.memory.map(share::quantity) {
+            let size = json!({ "memory": size });
+            job.set(
+                "pipeline.resources",
+                json!({ "requests": size, "limits": size }),
+            );
+        }
+        job.set("pipeline.image", request.image);
+        if request.follow {
+            follow::add_standby(&mut job);
+        }
+        let shards = job.shards;
+        if shards.is_some() {
+            shards::adapt(&mut job);
+        }
+        if request.one_pod {
+            one_pod::adapt(&mut job);
+        } else if one_pod::is_possible(&job) && !job.is_measured {
+            self.hint = Some(one_pod::HINT);
+        }
+        if !job.is_pipeline && !job.is_measured {
+            self.notes.extend(protections::adapt(&mut job));
+        }
+        let mut omitted = Omissions::default();
+        let draft = job.finish(&mut omitted);
+        let pipeline = validate::pipeline(draft, shards.is_some(), &mut omitted)?;
+        self.omitted.append(&mut omitted.0);
+        let (pipelines, clusters) = (self.pipelines.iter(), self.clusters.iter());
+        let mut earlier = pipelines
+            .map(|it| &it.metadata)
+            .chain(clusters.map(|it| &it.metadata));
+        if earlier.any(|it| {
+            it.name == pipeline.metadata.name && it.namespace == pipeline.metadata.namespace
+        }) {
+            let why = "the output has several Pipelines of this name; rename them";
+            self.omit(format!("Pipeline/{}", pipeline.name_any()), why.to_owned());
+        }
+        match shards {
+            Some(shards) => self.clusters.push(cluster(pipeline, shards)),
+            None => self.pipelines.push(pipeline),
+        }
+        Ok(())
+    }
+}
+
+/// Converts a running deployment.
+///
+/// # Errors
+/// When its data does not fit the chosen memory.
+pub(super) fn from_running(
+    source: Running<'_>,
+    request: Request<'_>,
+) -> anyhow::Result<(Import, Needs)> {
+    let (conversion, needs) = running::convert(source, request)?;
+    let mut import = Import::default();
+    import.add(conversion, request)?;
+    Ok((import, needs))
 }
 
 /// Converts manifests or values.
@@ -86,72 +163,29 @@ impl Import {
 /// # Errors
 /// When the text is not YAML, exceeds a limit, or contains no supported source.
 pub(super) fn run(text: &str, request: Request<'_>) -> anyhow::Result<Import> {
-    if request.follow {
-        convert(text, request, follow::add_standby)
-    } else {
-        convert(text, request, |_| {})
-    }
-}
-
-fn convert(
-    text: &str,
-    request: Request<'_>,
-    extend: fn(&mut Conversion),
-) -> anyhow::Result<Import> {
-    let mut omitted = Omissions::default();
+    let (mut import, mut omitted) = (Import::default(), Omissions::default());
     let objects = redis_replication::with_sentinels(input::objects(text, &mut omitted)?);
     let (flux_sources, objects): (Vec<_>, Vec<_>) =
         objects.into_iter().partition(wrapper::is_flux_source);
-    let (mut pipelines, mut clusters, mut names) = (Vec::new(), Vec::new(), BTreeSet::new());
     let mut allowance = source::SUBCHARTS_MAX;
-    let (mut hint, mut notes) = (None, Vec::new());
     for object in objects {
         let conversions =
             source::convert(object, request, &flux_sources, &mut allowance, &mut omitted)?;
-        for mut conversion in conversions {
-            extend(&mut conversion);
-            let shards = conversion.shards;
-            if shards.is_some() {
-                shards::adapt(&mut conversion);
-            }
-            if request.one_pod {
-                one_pod::adapt(&mut conversion);
-            } else if one_pod::is_possible(&conversion) {
-                hint = Some(one_pod::HINT);
-            }
-            if !conversion.is_pipeline {
-                notes.extend(protections::adapt(&mut conversion));
-            }
-            let draft = conversion.finish(&mut omitted);
-            let pipeline = validate::pipeline(draft, shards.is_some(), &mut omitted)?;
-            let name = pipeline.name_any();
-            if !names.insert((pipeline.namespace(), name.clone())) {
-                omitted.add(
-                    format!("Pipeline/{name}"),
-                    "the output has several Pipelines of this name; rename them",
-                );
-            }
-            match shards {
-                Some(shards) => clusters.push(cluster(pipeline, shards)),
-                None => pipelines.push(pipeline),
-            }
+        import.omitted.append(&mut omitted.0);
+        for conversion in conversions {
+            import.add(conversion, request)?;
         }
     }
-    if names.is_empty() {
-        let details: Vec<String> = omitted.0.iter().map(ToString::to_string).collect();
+    import.omitted.append(&mut omitted.0);
+    if import.pipelines.is_empty() && import.clusters.is_empty() {
+        let details = import.omitted.iter().map(|it| format!("{it}\n"));
         bail!(
             "nothing to convert; expected a RedisCluster, a ValkeyCluster, a RedisReplication, a RedisFailover, or the values \
-             of a supported chart\n{}",
-            details.join("\n")
+             of a supported chart\n{}Any Redis that is running can be imported with: kubectl pipeline import service/NAME",
+            details.collect::<Vec<_>>().concat()
         );
     }
-    Ok(Import {
-        pipelines,
-        clusters,
-        omitted: omitted.0,
-        hint,
-        notes,
-    })
+    Ok(import)
 }
 
 fn cluster(template: Pipeline, shards: u16) -> ShardedPipeline {

@@ -9,25 +9,23 @@ use std::{
 };
 
 use anyhow::{Context as _, ensure};
-use kube::ResourceExt as _;
-use serde_json::{Value, json};
-use tokio::time::{sleep, timeout};
 
-use self::progress::{Progress, Steps};
+use self::{cut_over::AtFence, standby::Group};
 use super::{
     agree, arguments::promote::PromoteArguments, ask, cluster::Cluster, edit,
     remedy::spent_standby as spent, say, terminal,
 };
-use crate::api::{Pipeline, Promote};
+use crate::api::{AdditionalService, Pipeline, Promote};
 
+pub(super) mod cut_over;
 mod force;
 mod link;
 mod logins;
 mod obstacles;
 mod progress;
-mod service;
+pub(super) mod service;
 pub(super) mod shards;
-mod template;
+pub(super) mod standby;
 
 /// Short, because applications cannot write until the command has moved their Services.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -39,8 +37,9 @@ pub(super) async fn run(cluster: &Cluster, arguments: PromoteArguments) -> anyho
     let standby = pipeline.spec.standby.as_ref();
     let standby = standby
         .with_context(|| format!("pipeline/{name} is not a standby: it has no spec.standby"))?;
+    let group = Group::Pipeline(Box::new(pipeline.clone()));
     if arguments.cancel {
-        return cancel(cluster, &pipeline).await;
+        return Box::pin(cut_over::cancel(cluster, &group)).await;
     }
     let is_spent = progress::is_promoted(&pipeline);
     ensure!(
@@ -48,12 +47,17 @@ pub(super) async fn run(cluster: &Cluster, arguments: PromoteArguments) -> anyho
         "do not fence the source: {}",
         spent(name)
     );
-    service::check(cluster, &pipeline, &arguments.services, false).await?;
-    if !progress::has_begun(&pipeline) {
-        let extended = service::extended(&pipeline, &arguments.services);
+    check_services(cluster, &group, &arguments.services).await?;
+    if !group.has_begun() {
         let groups = slice::from_ref(&pipeline);
-        let logins = logins::check(cluster, &pipeline, groups).await;
-        let warnings = obstacles::check(&extended, logins, arguments.force)?;
+        let warnings = Box::pin(check(
+            cluster,
+            &group,
+            groups,
+            &arguments.services,
+            arguments.force,
+        ))
+        .await?;
         say(&progress::missing_commands(groups))?;
         if arguments.force {
             let warnings = warnings.iter().map(|it| ["Warning: ", it, "\n"].concat());
@@ -61,7 +65,7 @@ pub(super) async fn run(cluster: &Cluster, arguments: PromoteArguments) -> anyho
                 &(warnings.collect::<String>() + &progress::risk(&pipeline)),
                 arguments.yes,
             )?;
-            request(cluster, &pipeline, Promote::Force).await?;
+            group.request(cluster, Promote::Force).await?;
             say(&format!(
                 "The request stays in effect if you interrupt this command. To withdraw it: kubectl pipeline promote {name} --cancel\n"
             ))?;
@@ -69,13 +73,18 @@ pub(super) async fn run(cluster: &Cluster, arguments: PromoteArguments) -> anyho
             edit::ensure_not_applied(&pipeline.metadata, &["spec", "standby", "promote"])?;
             say(&progress::check(groups, &warnings, arguments.yes)?)?;
             accept_missing_commands(groups, &arguments).await?;
-            request(cluster, &pipeline, Promote::WhenFenced).await?;
+            group.request(cluster, Promote::WhenFenced).await?;
             say(&format!(
                 "Requested the promotion. To withdraw it, run: kubectl pipeline promote {name} --cancel\n"
             ))?;
         }
     }
-    let Some(promoted) = Box::pin(wait(cluster, name, arguments.prepare)).await? else {
+    let at_fence = if arguments.prepare {
+        AtFence::Return
+    } else {
+        AtFence::Wait
+    };
+    let Some(promoted) = Box::pin(cut_over::wait(cluster, &group, at_fence)).await? else {
         return say(&format!(
             "Ready for the cut-over. To start it, {}.\n",
             progress::FENCE
@@ -84,8 +93,7 @@ pub(super) async fn run(cluster: &Cluster, arguments: PromoteArguments) -> anyho
     if is_spent {
         say(&format!("Note: {}\n", spent(name)))?;
     }
-    service::take_over(cluster, &promoted, &arguments.services, false).await?;
-    say(&progress::next_steps(&promoted))
+    finish(cluster, &promoted, &arguments.services).await
 }
 
 /// Lets a user at a terminal stop a cut-over that would follow the warning at once. A script gets only the warning.
@@ -99,48 +107,74 @@ async fn accept_missing_commands(
     agree(arguments.yes || !asks).await
 }
 
-/// Prints each step. Returns the promoted Pipeline, or `None` if `until_fence` ended the wait.
-async fn wait(
+/// The checks before the cut-over of `migrate`, whose user has agreed to the plan. Returns the warnings.
+///
+/// # Errors
+/// When applications could not use the group, or it differs from the source in what they rely on.
+pub(super) async fn check_for_move(
     cluster: &Cluster,
-    name: &str,
-    until_fence: bool,
-) -> anyhow::Result<Option<Pipeline>> {
-    let mut steps = Steps::default();
-    loop {
-        if let Ok(Ok(found)) = timeout(READ_TIMEOUT, cluster.pipelines.get_opt(name)).await {
-            let pipeline = found.with_context(|| format!("pipeline/{name} was deleted"))?;
-            let pipeline = pipeline.effective();
-            let progress = Progress::of(&pipeline)?;
-            if until_fence && progress == Progress::Fence {
-                return Ok(None);
-            }
-            say(&steps.unseen(&progress.to_string()))?;
-            match progress {
-                Progress::Promoted(_) => return Ok(Some(pipeline)),
-                Progress::Fence | Progress::Waiting(_) => sleep(POLL_INTERVAL).await,
-            }
-        } else {
-            say(&steps.unseen(&format!("  cannot read pipeline/{name}; retrying")))?;
-            sleep(POLL_INTERVAL * 10).await;
-        }
+    group: &Group,
+    followers: &[Pipeline],
+    services: &[AdditionalService],
+) -> anyhow::Result<Vec<String>> {
+    let mut findings = progress::findings(followers);
+    // The link stops copying from the master within seconds.
+    findings.retain(|it| !it.contains("Topology: "));
+    ensure!(
+        findings.is_empty(),
+        "checks failed:\n  {}",
+        findings.join("\n  ")
+    );
+    check(cluster, group, followers, services, false).await
+}
+
+/// Checks the logins and the spec. Returns the warnings, and with `force` also what would be a refusal.
+async fn check(
+    cluster: &Cluster,
+    group: &Group,
+    followers: &[Pipeline],
+    services: &[AdditionalService],
+    force: bool,
+) -> anyhow::Result<Vec<String>> {
+    let view = group.view();
+    let logins = logins::check(cluster, &view, followers).await;
+    let extended = service::extended(&view, services);
+    if group.is_sharded() {
+        obstacles::check_template(&extended, logins, force)
+    } else {
+        obstacles::check(&extended, logins, force)
     }
 }
 
-async fn cancel(cluster: &Cluster, pipeline: &Pipeline) -> anyhow::Result<()> {
-    let name = pipeline.name_any();
-    // The reply shows whether the operator was faster.
-    let is_late = progress::has_begun(pipeline)
-        || progress::has_begun(&request(cluster, pipeline, Promote::Never).await?);
-    ensure!(
-        !is_late,
-        "too late: the promotion of pipeline/{name} has begun or finished; keep the source fenced"
-    );
-    say(&format!(
-        "pipeline/{name} remains a standby. If you fenced the source, lift the fence.\n"
-    ))
+/// Checks that the Services can be taken over, and warns of the ports that they lose.
+async fn check_services(
+    cluster: &Cluster,
+    group: &Group,
+    services: &[AdditionalService],
+) -> anyhow::Result<()> {
+    let losses = Box::pin(service::check(cluster, group, services)).await?;
+    losses
+        .iter()
+        .try_for_each(|it| say(&format!("Warning: {it}.\n")))
 }
 
-fn confirm(risk: &str, yes: bool) -> anyhow::Result<()> {
+/// Takes the Services over, and prints what is left to do.
+async fn finish(
+    cluster: &Cluster,
+    group: &Group,
+    services: &[AdditionalService],
+) -> anyhow::Result<()> {
+    Box::pin(service::take_over(cluster, group, services)).await?;
+    let root = group.root().join(".");
+    for AdditionalService { name, target, .. } in services {
+        say(&format!(
+            "Keep {{ name: {name}, target: {target:?} }} in {root}.services.additional.\n"
+        ))?;
+    }
+    say(&progress::next_steps(&group.view()))
+}
+
+pub(super) fn confirm(risk: &str, yes: bool) -> anyhow::Result<()> {
     say(risk)?;
     if !yes {
         ensure!(
@@ -153,25 +187,4 @@ fn confirm(risk: &str, yes: bool) -> anyhow::Result<()> {
         );
     }
     Ok(())
-}
-
-async fn request(
-    cluster: &Cluster,
-    pipeline: &Pipeline,
-    promote: Promote,
-) -> anyhow::Result<Pipeline> {
-    patch(
-        cluster,
-        pipeline,
-        json!({ "standby": { "promote": promote } }),
-    )
-    .await
-}
-
-async fn patch(cluster: &Cluster, pipeline: &Pipeline, spec: Value) -> anyhow::Result<Pipeline> {
-    let name = pipeline.name_any();
-    let patch = json!({ "metadata": { "uid": pipeline.uid() }, "spec": spec });
-    let patched = Box::pin(edit::patch(&cluster.pipelines, &name, patch)).await;
-    let patched = patched.with_context(|| format!("patching pipeline/{name}"))?;
-    Ok(patched.effective())
 }

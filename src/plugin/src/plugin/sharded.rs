@@ -17,7 +17,7 @@ use super::{
     say,
 };
 use crate::{
-    api::{Pipeline, PipelineStatus, ShardedPipeline, label, names::Names, shard::SHARDS_MAX},
+    api::{Pipeline, ShardedPipeline, label, names::Names, shard::SHARDS_MAX},
     kubernetes::request::Api,
 };
 
@@ -198,21 +198,6 @@ impl Sharded {
     }
 }
 
-/// The template as a Pipeline, with the parent's metadata and conditions, for code that treats both kinds alike.
-pub(super) fn as_pipeline(parent: &ShardedPipeline) -> Pipeline {
-    Pipeline {
-        metadata: parent.metadata.clone(),
-        spec: parent.spec.template.clone(),
-        status: parent.status.clone().map(|it| PipelineStatus {
-            observed_generation: it.observed_generation,
-            image: it.image,
-            conditions: it.conditions,
-            defaults: it.defaults,
-            ..PipelineStatus::default()
-        }),
-    }
-}
-
 /// The name that a command is given, if it takes one here. The backup commands look theirs up themselves.
 #[expect(
     clippy::option_option,
@@ -246,6 +231,7 @@ pub(super) fn name(command: &Command) -> Option<Option<&str>> {
         })
         | Command::Backup(_)
         | Command::Import(_)
+        | Command::Migrate(_)
         | Command::Completion
         | Command::Complete { .. }
         | Command::Drill(_)
@@ -290,6 +276,7 @@ fn refusal(command: &Command, parent: &str, is_shard: bool) -> Option<String> {
         | Command::Backup(_)
         | Command::Report { .. }
         | Command::Import(_)
+        | Command::Migrate(_)
         | Command::Completion
         | Command::Complete { .. }
         | Command::Drill(_)
@@ -351,14 +338,14 @@ pub(super) async fn run(cluster: &Cluster, command: &Command) -> anyhow::Result<
             super::save_report(&report, &it.name(), file.clone())
         }
         Command::Promote(arguments) => {
-            let standby = (&it.parent, &as_pipeline(&it.parent));
             Box::pin(promote::shards::run(
-                cluster, standby, &it.shards, arguments,
+                cluster, &it.parent, &it.shards, arguments,
             ))
             .await
         }
         Command::Backup(_)
         | Command::Import(_)
+        | Command::Migrate(_)
         | Command::Completion
         | Command::Complete { .. }
         | Command::Drill(_)

@@ -117,7 +117,7 @@
   groups: [Plain, Shard] # Growth needs a limit.
   spec: { pipeline: { resources: { limits: null, requests: { memory: 16Mi } } } }
   remedies:
-    - - says: set a memory request and limit of 1.5 times the data size, and at least 256Mi
+    - - says: set a memory request and limit of twice the data size, and at least 256Mi
       - edit: { pipeline: { resources: { limits: { memory: 256Mi }, requests: { memory: 256Mi } } } }
 
 # Clients

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use super::status::ShardedPipelineStatus;
-use crate::api::PipelineSpec;
+use crate::api::{Pipeline, PipelineSpec, PipelineStatus};
 
 /// The desired state of a sharded Pipeline. `{}` runs three shards.
 #[derive(Clone, CustomResource, Debug, Deserialize, KubeSchema, PartialEq, Serialize)]
@@ -71,6 +71,24 @@ pub struct ShardedPipelineSpec {
     #[serde(flatten)]
     #[schemars(skip)]
     pub unknown: Map<String, Value>,
+}
+
+impl ShardedPipeline {
+    /// The template as a Pipeline, with this object's metadata and conditions, for code that treats both kinds alike.
+    #[must_use]
+    pub fn as_pipeline(&self) -> Pipeline {
+        Pipeline {
+            metadata: self.metadata.clone(),
+            spec: self.spec.template.clone(),
+            status: self.status.clone().map(|it| PipelineStatus {
+                observed_generation: it.observed_generation,
+                image: it.image,
+                conditions: it.conditions,
+                defaults: it.defaults,
+                ..PipelineStatus::default()
+            }),
+        }
+    }
 }
 
 fn default_shards() -> i32 {

@@ -39,6 +39,29 @@ pub struct AdditionalService {
 
     /// The pods that the Service selects. `Discovery` means the Dukes.
     pub target: ServiceTarget,
+
+    /// The Service's port. Defaults to 6379, or to 26379 for `Discovery`.
+    #[schemars(with = "Option<i32>", range(min = 1, max = 65535))]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub port: Option<u16>,
+
+    /// The port for TLS clients of the servers. Defaults to 6380. If it equals `port`, the Service has no plaintext port.
+    #[schemars(with = "Option<i32>", range(min = 1, max = 65535))]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub tls_port: Option<u16>,
+}
+
+impl AdditionalService {
+    /// A Service with the default ports.
+    #[must_use]
+    pub const fn new(name: String, target: ServiceTarget) -> Self {
+        Self {
+            name,
+            target,
+            port: None,
+            tls_port: None,
+        }
+    }
 }
 
 /// The pods that the Service selects. `Discovery` means the Dukes.

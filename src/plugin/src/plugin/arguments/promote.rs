@@ -35,6 +35,5 @@ fn service(text: &str) -> Result<AdditionalService, &'static str> {
         "replicas" => ServiceTarget::Replicas,
         _ => return Err("expected NAME=Discovery, NAME=Master or NAME=Replicas"),
     };
-    let name = name.to_owned();
-    Ok(AdditionalService { name, target })
+    Ok(AdditionalService::new(name.to_owned(), target))
 }

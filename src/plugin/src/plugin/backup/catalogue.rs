@@ -35,7 +35,7 @@ use crate::{
         cluster::Cluster,
         progress::{POLL, Progress, note},
         session::{pod, with_pod},
-        sharded::{Sharded, as_pipeline},
+        sharded::Sharded,
         terminal,
     },
     render::{self, follow::LinkState, network_policy::OPERATOR, tls},
@@ -68,7 +68,7 @@ pub(super) async fn read_shards(
     let Some(first) = sharded.shards.first() else {
         return Box::pin(read(
             cluster,
-            &as_pipeline(&sharded.parent),
+            &sharded.parent.as_pipeline(),
             true,
             image,
             start_max,

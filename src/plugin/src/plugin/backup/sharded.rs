@@ -12,7 +12,7 @@ use crate::{
         cluster::Cluster,
         error::describe,
         progress::{START_MAX, note},
-        sharded::{Sharded, as_pipeline},
+        sharded::Sharded,
     },
 };
 
@@ -107,7 +107,7 @@ fn with_backups(sharded: &Sharded, store: String) -> Pipeline {
     stored
         .flushes
         .sort_by_key(|it| std::cmp::Reverse(it.time.0));
-    let mut pipeline = as_pipeline(&sharded.parent);
+    let mut pipeline = sharded.parent.as_pipeline();
     pipeline.status.get_or_insert_default().backup = Some(stored);
     pipeline
 }

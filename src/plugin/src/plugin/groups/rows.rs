@@ -11,7 +11,6 @@ use crate::{
     api::{Pipeline, ShardedPipeline},
     plugin::{
         protection::Protections,
-        sharded::as_pipeline,
         table::{age, table},
     },
 };
@@ -180,7 +179,7 @@ impl Row {
         let masters: Option<Vec<String>> = shards.iter().copied().map(master).collect();
         Self {
             last_backup: status.and_then(|it| it.backup.as_ref()?.last_backup.clone()),
-            missing_protections: missing_protections(&as_pipeline(&parent.effective())),
+            missing_protections: missing_protections(&parent.effective().as_pipeline()),
             master_pods: masters.unwrap_or_default(),
             ..Self::new(SHARDED, &parent.metadata, phase, reason)
         }

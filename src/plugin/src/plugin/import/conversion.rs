@@ -55,6 +55,8 @@ pub(super) struct Conversion {
     pub(super) is_cluster: bool,
     /// Whether the source is a Pipeline, which has the same defaults as the result.
     pub(super) is_pipeline: bool,
+    /// Whether the source is running, so that its logins and protections are known and need no guess.
+    pub(super) is_measured: bool,
     /// Whether the source's memory limit was dropped because the default is higher.
     pub(super) fits_default_memory: bool,
     /// Whether the source has a setting for logins that could not be converted.
@@ -77,6 +79,7 @@ impl Conversion {
             shards: None,
             is_cluster: false,
             is_pipeline: false,
+            is_measured: false,
             fits_default_memory: false,
             may_need_login: false,
             spec: json!({}),

@@ -173,6 +173,9 @@ pub(super) fn add_standby(job: &mut Conversion) {
         job.omit("spec.bootstrapNode", why);
     }
     job.set("standby.source", source);
+    if job.is_measured {
+        return;
+    }
     if let Some((name, key)) = chart_password
         && job.result("auth").is_some()
         && job.result("auth.secret").is_none()

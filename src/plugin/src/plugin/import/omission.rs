@@ -12,6 +12,12 @@ pub(in crate::plugin) struct Omission {
     why: String,
 }
 
+impl Omission {
+    pub(super) const fn new(field: String, why: String) -> Self {
+        Self { field, why }
+    }
+}
+
 impl fmt::Display for Omission {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}: {}", self.field, self.why)
@@ -24,10 +30,7 @@ pub(super) struct Omissions(pub(super) Vec<Omission>);
 
 impl Omissions {
     pub(super) fn add(&mut self, field: impl Into<String>, why: impl Into<String>) {
-        self.0.push(Omission {
-            field: field.into(),
-            why: why.into(),
-        });
+        self.0.push(Omission::new(field.into(), why.into()));
     }
 
     /// Rewrites every reason so far.

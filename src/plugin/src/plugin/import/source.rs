@@ -21,7 +21,7 @@ use super::{
 pub(super) const SUBCHARTS_MAX: usize = 1_000;
 
 /// What the user asked for.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 pub(in crate::plugin) struct Request<'a> {
     /// The name of the result, for sources that cannot supply one.
     pub(in crate::plugin) name: &'a str,
@@ -31,6 +31,10 @@ pub(in crate::plugin) struct Request<'a> {
     pub(in crate::plugin) shards: Option<u16>,
     /// Whether a source with one server becomes a group of one pod.
     pub(in crate::plugin) one_pod: bool,
+    /// The memory limit in bytes, in place of the source's.
+    pub(in crate::plugin) memory: Option<u64>,
+    /// The server image, in place of the source's.
+    pub(in crate::plugin) image: Option<&'a str>,
 }
 
 /// Converts every Redis deployment that the object describes. `allowance` is what remains of [`SUBCHARTS_MAX`].
@@ -102,11 +106,11 @@ fn unsupported_kind(kind: &str) -> &'static str {
     match kind {
         "RedisSentinel" => "import it in one file with the RedisReplication that it monitors",
         "RedisCluster" | "ValkeyCluster" => {
-            "this operator's sharded clusters are not converted; write a ShardedPipeline yourself"
+            "this operator's sharded clusters are not converted; import their Service instead"
         }
         "Pipeline" => "to convert a Pipeline of this operator to a ShardedPipeline, pass --shards",
         "Redis" | "Valkey" => {
-            "this operator's resources are not supported; write the Pipeline yourself and copy the data with spec.standby"
+            "this operator's resources are not supported; import their Service instead"
         }
         _ => "this kind is not converted; apply it separately if you still need it",
     }

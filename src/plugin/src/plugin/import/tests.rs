@@ -11,8 +11,7 @@ fn request(name: &str, follow: bool) -> Request<'_> {
     Request {
         name,
         follow,
-        shards: None,
-        one_pod: false,
+        ..Request::default()
     }
 }
 
@@ -224,10 +223,10 @@ fn what_a_chart_leaves_open_costs_no_data_and_is_told() {
 
 #[test]
 fn a_section_that_a_conversion_sets_is_printed() {
-    let input = "kind: RedisFailover\nmetadata: { name: shop }\nspec: {}\n";
-    let import = convert(input, request("shop", false), |job| {
-        job.set("later.window", "nightly");
-    });
-    let text = import.unwrap().yaml().unwrap();
+    let mut job = Conversion::new(String::new(), json!({}), json!({ "name": "shop" }));
+    job.set("later.window", "nightly");
+    let mut import = Import::default();
+    import.add(job, request("shop", false)).unwrap();
+    let text = import.yaml().unwrap();
     assert!(text.contains("\n  later:\n    window: nightly\n"), "{text}");
 }

@@ -14,7 +14,6 @@ use crate::{
     api::{
         mover::{COMPONENT, Task},
         names::Names,
-        shard,
     },
     plugin::cluster::Cluster,
     render::follow::{fence_command, logins_command},
@@ -23,23 +22,16 @@ use crate::{
 const FENCE_TIMEOUT: Duration = Duration::from_mins(1);
 const LOGINS_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// Sets the fence on all servers of a sharded standby's source or on none, or lifts it.
+/// Sets the fence on all servers of a standby's source or on none, or lifts it.
 ///
 /// # Errors
 /// When the mover returned no report. It may have run nevertheless.
 pub(super) async fn fence(
     cluster: &Cluster,
-    parent: &str,
+    group: &str,
     lifts: bool,
 ) -> anyhow::Result<FenceReport> {
-    exec(
-        cluster,
-        &shard::name(parent, 0),
-        fence_command(lifts),
-        None,
-        FENCE_TIMEOUT,
-    )
-    .await
+    exec(cluster, group, fence_command(lifts), None, FENCE_TIMEOUT).await
 }
 
 /// Sets or lifts the fence on every server that responds, through a shard that follows the master at `source`.

@@ -1,6 +1,6 @@
 //! Reads from a standby's status whether it can be promoted, and how far the promotion is. Pure.
 
-use std::{collections::BTreeSet, fmt};
+use std::collections::BTreeSet;
 
 use anyhow::{bail, ensure};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
@@ -8,7 +8,8 @@ use kube::ResourceExt as _;
 use pipeline_mover_api::link::MISSING_COMMANDS;
 
 use crate::api::{
-    ConditionType, FollowStage, FollowStatus, Pipeline, Promote, follow::AWAITS_FENCE,
+    ConditionType, FollowStage, FollowStatus, Pipeline, Promote, ShardedPipeline,
+    follow::AWAITS_FENCE,
 };
 
 /// How to fence a source.
@@ -22,9 +23,20 @@ pub(super) const KEEP_AWAY: &str =
 pub(super) enum Progress {
     Waiting(String),
     /// Only the fence is missing.
-    Fence,
-    /// With the outcome.
-    Promoted(String),
+    Fence(String),
+    Promoted {
+        outcome: String,
+        /// The message of `DataLost`.
+        loss: Option<String>,
+    },
+}
+
+/// The source is not fenced while a shard is further behind, because writes would pause until it has caught up.
+const LAG_SECONDS_MAX: i64 = 1;
+
+fn lost(conditions: &[Condition]) -> Option<String> {
+    let loss = ConditionType::DataLost.find(conditions)?;
+    (loss.status == "True").then(|| loss.message.clone())
 }
 
 impl Progress {
@@ -38,7 +50,7 @@ impl Progress {
             .as_ref()
             .is_some_and(|it| it.promote != Promote::Never);
         ensure!(
-            is_requested || has_begun(pipeline),
+            is_requested || standby(pipeline).is_some_and(|it| is_final(it.stage)),
             "the promotion of pipeline/{name} was withdrawn"
         );
         let Some(status) = pipeline.status.as_ref().filter(|_| is_current(pipeline)) else {
@@ -47,28 +59,47 @@ impl Progress {
         if let Some(master) = &status.master
             && is_promoted(pipeline)
         {
-            let loss =
-                condition(pipeline, ConditionType::DataLost).filter(|it| it.status == "True");
-            let loss = loss.map_or_else(String::new, |it| format!("\nWarning: {}", it.message));
-            return Ok(Self::Promoted(format!(
-                "Promoted: {master} is master of pipeline/{name}.{loss}"
-            )));
+            return Ok(Self::Promoted {
+                outcome: format!("{master} is master of pipeline/{name}"),
+                loss: lost(&status.conditions),
+            });
         }
         Ok(match status.waiting_for.as_slice() {
-            all if all.iter().any(|it| it == AWAITS_FENCE) => Self::Fence,
+            all if all.iter().any(|it| it == AWAITS_FENCE) => Self::Fence(AWAITS_FENCE.to_owned()),
             [] => Self::Waiting("waiting for the operator".to_owned()),
             all => Self::Waiting(all.join("\n  ")),
         })
     }
-}
 
-impl fmt::Display for Progress {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Waiting(what) => write!(f, "  {what}"),
-            Self::Fence => write!(f, "  {AWAITS_FENCE}"),
-            Self::Promoted(outcome) => f.write_str(outcome),
-        }
+    /// The same for all shards.
+    pub(super) fn of_shards(parent: &ShardedPipeline) -> anyhow::Result<Self> {
+        let (name, spec) = (parent.name_any(), parent.spec.template.standby.as_ref());
+        let is_requested = spec.is_some_and(|it| it.promote != Promote::Never);
+        let status = parent.status.as_ref();
+        let standby = status.and_then(|it| it.standby.as_ref());
+
+        let Some(standby) = standby.filter(|it| is_requested || is_final(it.stage)) else {
+            bail!("the promotion of shardedpipeline/{name} was withdrawn");
+        };
+        let is_current = status.and_then(|it| it.observed_generation) >= parent.metadata.generation;
+        let lag = standby.lag_seconds.unwrap_or_default();
+        let text = standby.waiting_for.join("\n  ");
+        Ok(match standby.waiting_for.first() {
+            _ if standby.stage == FollowStage::Promoted => Self::Promoted {
+                outcome: format!("every shard of shardedpipeline/{name} accepts writes"),
+                loss: status.and_then(|it| lost(&it.conditions)),
+            },
+            Some(first) if is_current && first == AWAITS_FENCE && lag > LAG_SECONDS_MAX => {
+                Self::Waiting(format!("a shard is at least {lag} s behind the source"))
+            }
+            Some(first) if is_current && first == AWAITS_FENCE => Self::Fence(text),
+            Some(_) if is_current => Self::Waiting(text),
+            Some(_) | None => {
+                let reason = status.filter(|it| is_current && it.phase.as_deref() != Some("Ready"));
+                let reason = reason.and_then(|it| it.phase_reason.as_deref());
+                Self::Waiting(reason.unwrap_or("waiting for the operator").to_owned())
+            }
+        })
     }
 }
 
@@ -86,10 +117,9 @@ impl Steps {
     }
 }
 
-/// Whether the promotion can no longer be withdrawn.
-pub(super) fn has_begun(pipeline: &Pipeline) -> bool {
-    standby(pipeline)
-        .is_some_and(|it| matches!(it.stage, FollowStage::Promoting | FollowStage::Promoted))
+/// Whether a promotion in this stage can no longer be withdrawn.
+pub(super) const fn is_final(stage: FollowStage) -> bool {
+    matches!(stage, FollowStage::Promoting | FollowStage::Promoted)
 }
 
 /// Whether the promotion has finished.
@@ -163,7 +193,7 @@ fn with_editable_fields(pipeline: &Pipeline, message: &str) -> String {
 }
 
 /// Each finding once, with the name of its shard unless all shards have it.
-fn findings(groups: &[Pipeline]) -> Vec<String> {
+pub(super) fn findings(groups: &[Pipeline]) -> Vec<String> {
     let mut all = Vec::new();
     for group in groups {
         for finding in standby(group).into_iter().flat_map(|it| &it.findings) {
@@ -296,11 +326,11 @@ mod tests {
     fn only_a_current_status_invites_the_fence() {
         let status = json!({ "standby": { "stage": "Following" }, "waitingFor": [AWAITS_FENCE] });
         let mut shop = pipeline("WhenFenced", status.clone());
-        assert_eq!(Progress::of(&shop).unwrap(), Progress::Fence);
+        assert!(matches!(Progress::of(&shop), Ok(Progress::Fence(_))));
         shop.metadata.generation = Some(3);
         assert_eq!(
-            Progress::of(&shop).unwrap().to_string(),
-            "  waiting for the operator"
+            Progress::of(&shop).unwrap(),
+            Progress::Waiting("waiting for the operator".to_owned())
         );
         assert!(Progress::of(&pipeline("Never", status)).is_err());
     }
@@ -312,10 +342,13 @@ mod tests {
         let status = json!({ "standby": standby, "master": "pod-0", "conditions": conditions("DataLost", "True") });
         let shop = pipeline("Force", status);
         assert!(risk(&shop).contains("up to 2027-01-01T12:00:00Z"));
-        let outcome = Progress::of(&shop).unwrap().to_string();
+        let (outcome, loss) = (
+            "pod-0 is master of pipeline/shop".to_owned(),
+            Some("the cause".to_owned()),
+        );
         assert_eq!(
-            outcome,
-            "Promoted: pod-0 is master of pipeline/shop.\nWarning: the cause"
+            Progress::of(&shop).unwrap(),
+            Progress::Promoted { outcome, loss }
         );
         assert!(risk(&pipeline("Never", json!({}))).contains("may have no data"));
     }

@@ -4,11 +4,12 @@
 //! therefore changed in place, with the labels by which the operator adopts it.
 
 use anyhow::{Context as _, anyhow, bail, ensure};
+use futures::future::try_join_all;
 use k8s_openapi::api::core::v1::Service;
 use kube::{ResourceExt as _, api::PostParams};
 use serde_json::json;
 
-use super::{patch, template};
+use super::standby::Group;
 use crate::{
     api::{AdditionalService, Pipeline, ServiceTarget, label},
     controller::resolve::{Defaults, resolve},
@@ -16,15 +17,13 @@ use crate::{
     render,
 };
 
-/// Finds obstacles, including missing permissions, before the source is fenced.
-///
-/// With `is_sharded`, `pipeline` has the metadata and the template of a `ShardedPipeline`.
-pub(super) async fn check(
+/// Finds obstacles, including missing permissions, before the source is fenced. Returns which ports the Services lose.
+pub(in crate::plugin) async fn check(
     cluster: &Cluster,
-    pipeline: &Pipeline,
+    group: &Group,
     services: &[AdditionalService],
-    is_sharded: bool,
-) -> anyhow::Result<()> {
+) -> anyhow::Result<Vec<String>> {
+    let is_sharded = group.is_sharded();
     ensure!(
         !is_sharded
             || services
@@ -32,44 +31,55 @@ pub(super) async fn check(
                 .all(|it| it.target != ServiceTarget::Discovery),
         "Sentinel clients cannot use shards; give applications a cluster client, and use the target Master"
     );
-    let pipeline = extended(pipeline, services);
-    for service in services {
-        for port in replace(cluster, &pipeline, &service.name, is_sharded, true).await? {
-            say(&format!(
-                "Warning: service/{} will no longer serve port {port}.\n",
-                service.name
-            ))?;
-        }
+    let (pipeline, mut losses) = (extended(&group.view(), services), Vec::new());
+    for AdditionalService { name, .. } in services {
+        let ports = replace(cluster, &pipeline, name, is_sharded, true).await?;
+        losses.extend(
+            ports
+                .iter()
+                .map(|port| format!("service/{name} will no longer serve port {port}")),
+        );
     }
-    Ok(())
+    Ok(losses)
 }
 
-pub(super) async fn take_over(
+/// Adds the Services to the spec, unless it lists them.
+pub(in crate::plugin) async fn list(
     cluster: &Cluster,
-    pipeline: &Pipeline,
+    group: &Group,
     services: &[AdditionalService],
-    is_sharded: bool,
+) -> anyhow::Result<Group> {
+    let view = group.view();
+    let additional = extended(&view, services).spec.services.additional;
+    if additional == view.spec.services.additional {
+        return Ok(group.clone());
+    }
+    group
+        .change(cluster, json!({ "services": { "additional": additional } }))
+        .await
+}
+
+pub(in crate::plugin) async fn take_over(
+    cluster: &Cluster,
+    group: &Group,
+    services: &[AdditionalService],
 ) -> anyhow::Result<()> {
-    if services.is_empty() {
-        return Ok(());
-    }
     // First, because the operator deletes a Service of its own that the spec does not list.
-    let mut pipeline = extended(pipeline, services);
-    let change = json!({ "services": { "additional": pipeline.spec.services.additional } });
-    let root = if is_sharded {
-        template::patch(cluster, &pipeline.metadata, change).await?;
-        "spec.template"
-    } else {
-        pipeline = patch(cluster, &pipeline, change).await?;
-        "spec"
-    };
-    for AdditionalService { name, target } in services {
-        replace(cluster, &pipeline, name, is_sharded, false).await?;
-        say(&format!(
-            "Took over service/{name}. Keep {{ name: {name}, target: {target:?} }} in {root}.services.additional.\n"
-        ))?;
-    }
-    Ok(())
+    let pipeline = list(cluster, group, services).await?.view();
+    // All at once, because kube-proxy applies a second change only a second later.
+    let replaced = services.iter().map(|it| {
+        Box::pin(replace(
+            cluster,
+            &pipeline,
+            &it.name,
+            group.is_sharded(),
+            false,
+        ))
+    });
+    try_join_all(replaced).await?;
+    services
+        .iter()
+        .try_for_each(|it| say(&format!("Took over service/{}.\n", it.name)))
 }
 
 /// Returns the ports that the Service loses.
@@ -122,16 +132,18 @@ pub(super) fn extended(pipeline: &Pipeline, services: &[AdditionalService]) -> P
     let mut pipeline = pipeline.clone();
     let additional = &mut pipeline.spec.services.additional;
     for service in services {
-        additional.retain(|it| it.name != service.name);
-        additional.push(service.clone());
+        // An entry of the spec may have ports.
+        additional.retain(|it| it.name != service.name || it.target == service.target);
+        if !additional.iter().any(|it| it.name == service.name) {
+            additional.push(service.clone());
+        }
     }
     pipeline
 }
 
 fn rewritten(old: &Service, pipeline: &Pipeline) -> anyhow::Result<Service> {
     let mut spec = old.spec.clone().unwrap_or_default();
-    let has_own_ip =
-        spec.type_.as_deref() == Some("ClusterIP") && spec.cluster_ip.as_deref() != Some("None");
+    let is_internal = spec.type_.as_deref() == Some("ClusterIP");
     if let Some(owner) = old.owner_references().first() {
         let (kind, name) = (owner.kind.to_lowercase(), &owner.name);
         ensure!(
@@ -139,16 +151,16 @@ fn rewritten(old: &Service, pipeline: &Pipeline) -> anyhow::Result<Service> {
             "it belongs to {kind}/{name}"
         );
         ensure!(
-            has_own_ip,
-            "it belongs to {kind}/{name}, and is headless or not of type ClusterIP; give applications the new address"
+            is_internal,
+            "it belongs to {kind}/{name}, and is not of type ClusterIP; give applications the new address"
         );
         bail!(
             "it belongs to {kind}/{name}; release it with: kubectl delete {kind} {name} --cascade=orphan"
         );
     }
     ensure!(
-        has_own_ip,
-        "it is headless or not of type ClusterIP; change its selector yourself"
+        is_internal,
+        "it is not of type ClusterIP; change its selector yourself"
     );
     let resolved = resolve(pipeline, &Defaults::default()).map_err(|invalid| {
         let problems = invalid
@@ -207,10 +219,7 @@ mod tests {
             "spec": { "type": "ClusterIP", "clusterIP": "", "selector": { "app": "old" }, "ports": [{ "port": 26379 }] },
         });
         *old.pointer_mut(pointer).context("no such field")? = value;
-        let service = AdditionalService {
-            name: "rfs-shop".to_owned(),
-            target: ServiceTarget::Discovery,
-        };
+        let service = AdditionalService::new("rfs-shop".to_owned(), ServiceTarget::Discovery);
         let pipeline = Pipeline::new("shop", PipelineSpec::default());
         rewritten(
             &serde_json::from_value(old)?,
@@ -248,7 +257,6 @@ mod tests {
                 owner,
                 "redisfailover shop --cascade=orphan",
             ),
-            ("/spec/clusterIP", json!("None"), "change its selector"),
             ("/spec/type", json!("LoadBalancer"), "change its selector"),
             ("/spec/ports/0/port", json!(6379), "check the target"),
         ] {

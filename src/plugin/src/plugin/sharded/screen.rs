@@ -9,7 +9,7 @@ use serde::Serialize;
 use serde_json::json;
 use tokio::time::{sleep, timeout};
 
-use super::{Sharded, as_pipeline};
+use super::Sharded;
 use crate::{
     api::{
         ConditionType, ExternalEndpoint, FollowStage, Phase, Pipeline, Slots,
@@ -133,7 +133,7 @@ impl Overview {
             standby: status
                 .standby
                 .filter(|it| it.stage != FollowStage::Promoted),
-            protections: Protections::at("spec.template", &as_pipeline(parent)),
+            protections: Protections::at("spec.template", &parent.as_pipeline()),
             shards: shards.iter().map(ShardLine::of).collect(),
             external: status.external,
             conditions: status.conditions,
@@ -324,7 +324,7 @@ pub(super) async fn history(
     sharded: &Sharded,
     output: Option<Format>,
 ) -> anyhow::Result<()> {
-    let (parent, now) = (as_pipeline(&sharded.parent), Timestamp::now());
+    let (parent, now) = (sharded.parent.as_pipeline(), Timestamp::now());
     let own = History::of(&parent, cluster.events(&parent).await);
     let (mut parts, mut shards) = (vec![own.notes(now)], BTreeMap::new());
     for shard in &sharded.shards {

@@ -22,7 +22,7 @@ use crate::{
         edit,
         progress::{POLL, Progress, START_MAX, note},
         say,
-        sharded::{Sharded, api, as_pipeline},
+        sharded::{Sharded, api},
         written,
     },
 };
@@ -125,7 +125,7 @@ fn derive_sharded(
             .into
             .get_or_insert_with(|| format!("{name:.length$}{SUFFIX}"));
     }
-    let derived = derive(&as_pipeline(source), &arguments, target)?;
+    let derived = derive(&source.as_pipeline(), &arguments, target)?;
     let mut new = ShardedPipeline::new("", source.spec.clone());
     new.metadata.clone_from(&derived.new.metadata);
     new.spec.template.clone_from(&derived.new.spec);
@@ -183,7 +183,7 @@ async fn until_ready(cluster: &Cluster, name: &str) -> anyhow::Result<String> {
             "shardedpipeline/{name} found the PVCs of a former cluster and kept their data, so nothing was restored. \
              Choose another name with --into, or delete it and those PVCs"
         );
-        let mut pipeline = as_pipeline(&found);
+        let mut pipeline = found.as_pipeline();
         // The archive of an idle shard may not have reached the time of another shard's flush yet.
         if let Some(bootstrap) = pipeline
             .spec

@@ -252,7 +252,7 @@ metadata: {name: shop}
 spec: {kubernetesConfig: {image: 'opstree/redis:v7.2.7', redisSecret: {name: login, key: pass}}}";
     let expected = "{auth: {secret: {name: login}}, duke: {replicas: 1}, pipeline: {replicas: 1, image: 'docker.io/library/redis:7.2'}}";
     check(text, expected, &[]);
-    assert!(refusal("{kind: Redis, spec: {replicas: 3}}").contains("write the Pipeline yourself"));
+    assert!(refusal("{kind: Redis, spec: {replicas: 3}}").contains("import service/NAME"));
     assert!(refusal("kind: RedisCluster").contains("sharded"));
 }
 

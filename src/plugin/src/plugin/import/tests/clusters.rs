@@ -60,7 +60,7 @@ fn a_valkey_cluster_becomes_a_sharded_pipeline() {
         assert!(shown(&text).contains("kind: ShardedPipeline\nmetadata:\n  name: shop\n"));
     }
     let other = VALKEY.replace("valkey.io", "example.com");
-    assert!(refusal(&other).contains("ShardedPipeline"));
+    assert!(refusal(&other).contains("import their Service"));
 }
 
 #[test]

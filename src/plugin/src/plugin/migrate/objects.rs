@@ -1,0 +1,209 @@
+//! Creates the standby and its Secrets, and removes them again.
+
+use std::collections::BTreeSet;
+
+use anyhow::{Context as _, bail, ensure};
+use k8s_openapi::{
+    ByteString,
+    api::core::v1::{PersistentVolumeClaim, Secret},
+};
+use kube::{
+    Resource as _, ResourceExt as _,
+    api::{DeleteParams, ListParams, ObjectMeta, PostParams},
+};
+use serde_json::json;
+use tokio::time::{sleep, timeout};
+
+use super::{helm, plan::Plan, record::Record};
+use crate::{
+    api::{ShardedPipeline, label, shard},
+    plugin::{
+        cluster::Cluster,
+        edit,
+        import::NewSecret,
+        progress::{POLL, START_MAX},
+        promote::standby::Group,
+        say,
+    },
+};
+
+/// The Secrets with the group's passwords and certificate.
+pub(super) fn secrets_of(group: &Group) -> BTreeSet<String> {
+    let spec = group.view().spec;
+    let mut names = BTreeSet::from_iter(spec.tls.and_then(|it| it.secret_name));
+    if let Some(auth) = spec.auth {
+        let users = auth.users.into_iter().map(|it| it.password_secret);
+        names.extend(users.chain(auth.secret).map(|it| it.name));
+    }
+    names
+}
+
+/// Has the API server check every write of [`create`].
+pub(super) async fn check(cluster: &Cluster, plan: &Plan) -> anyhow::Result<()> {
+    helm::check(cluster, &plan.record).await?;
+    if !plan.record.has_created_group {
+        return Ok(());
+    }
+    let group = &plan.group;
+    if let Some(claim) = claims(cluster, group).await?.first() {
+        bail!(
+            "the PVC {claim} remains from an earlier {group}; delete its PVCs if you do not need their data, or choose another --name"
+        );
+    }
+    Box::pin(write(cluster, plan, true)).await.map(drop)
+}
+
+/// Returns the standby, with the record.
+pub(super) async fn create(cluster: &Cluster, plan: &Plan) -> anyhow::Result<Group> {
+    if !plan.record.has_created_group {
+        let patch = json!({ "metadata": { "annotations": plan.record.annotation() } });
+        let group = plan.group.patch(cluster, patch).await?;
+        return crate::plugin::promote::service::list(cluster, &group, &plan.record.entries).await;
+    }
+    let group = Box::pin(write(cluster, plan, false)).await?;
+    say(&format!(
+        "Created {group}. If you interrupt this command, repeat it to continue, or add --undo to go back.\n"
+    ))?;
+    Ok(group)
+}
+
+async fn write(cluster: &Cluster, plan: &Plan, dry_run: bool) -> anyhow::Result<Group> {
+    let parameters = PostParams {
+        dry_run,
+        ..edit::post_parameters()
+    };
+    for new in &plan.secrets {
+        let created = cluster.api().create(&parameters, &secret(new)).await;
+        created.with_context(|| format!("creating the Secret {}", new.name))?;
+    }
+    let mut group = plan.group.clone();
+    let context = format!("creating {group}");
+    let record = |metadata: &mut ObjectMeta| {
+        metadata.annotations = Some(plan.record.annotation());
+        helm::offer(metadata, &plan.record);
+    };
+    match &mut group {
+        Group::Pipeline(it) => {
+            record(it.meta_mut());
+            **it = cluster
+                .pipelines
+                .create(&parameters, it)
+                .await
+                .context(context)?;
+            if !dry_run {
+                edit::release(&cluster.pipelines, it).await;
+            }
+        }
+        Group::Sharded(it) => {
+            record(it.meta_mut());
+            let api = cluster.api::<ShardedPipeline>();
+            **it = api.create(&parameters, it).await.context(context)?;
+            if !dry_run {
+                edit::release(&api, it).await;
+            }
+        }
+    }
+    Ok(group)
+}
+
+fn secret(new: &NewSecret) -> Secret {
+    let data = new
+        .data
+        .iter()
+        .map(|(key, it)| (key.clone(), ByteString(it.clone().into_bytes())));
+    Secret {
+        metadata: ObjectMeta {
+            name: Some(new.name.clone()),
+            ..ObjectMeta::default()
+        },
+        data: Some(data.collect()),
+        ..Secret::default()
+    }
+}
+
+/// Leaves out the Secrets that the user or an interrupted command has created.
+pub(super) async fn drop_existing(
+    cluster: &Cluster,
+    secrets: &mut Vec<NewSecret>,
+) -> anyhow::Result<()> {
+    for new in std::mem::take(secrets) {
+        let (api, name) = (cluster.api::<Secret>(), &new.name);
+        match api
+            .get_opt(name)
+            .await
+            .with_context(|| format!("reading the Secret {name}"))?
+        {
+            Some(it) => ensure!(
+                it.data == secret(&new).data,
+                "the Secret {name} exists with other content; choose another --name"
+            ),
+            None => secrets.push(new),
+        }
+    }
+    Ok(())
+}
+
+async fn claims(cluster: &Cluster, group: &Group) -> anyhow::Result<Vec<String>> {
+    let mut names = vec![group.name()];
+    if group.is_sharded() {
+        names = (0..shard::SHARDS_MAX)
+            .map(|it| shard::name(&names[0], it))
+            .collect();
+    }
+    let own =
+        ListParams::default().labels(&format!("{} in ({})", label::PIPELINE, names.join(",")));
+    let found = cluster
+        .api::<PersistentVolumeClaim>()
+        .list_metadata(&own)
+        .await;
+    let found = found.context("listing PVCs")?.items.into_iter();
+    let found = found.filter(|it| it.metadata.deletion_timestamp.is_none());
+    Ok(found.map(|it| it.name_any()).collect())
+}
+
+/// Deletes the group, and waits until its pods are gone. Its PVCs remain.
+pub(super) async fn delete(cluster: &Cluster, group: &Group) -> anyhow::Result<()> {
+    let (name, parameters) = (group.name(), DeleteParams::foreground());
+    let deleted = if group.is_sharded() {
+        cluster
+            .api::<ShardedPipeline>()
+            .delete(&name, &parameters)
+            .await
+            .map(drop)
+    } else {
+        cluster.pipelines.delete(&name, &parameters).await.map(drop)
+    };
+    deleted.with_context(|| format!("deleting {group}"))?;
+    let gone = async {
+        while group.reread(cluster).await?.is_some() {
+            sleep(POLL).await;
+        }
+        anyhow::Ok(())
+    };
+    let gone = timeout(START_MAX, Box::pin(gone)).await;
+    gone.with_context(|| {
+        format!("{group} is still being deleted; run: kubectl pipeline explain {name}")
+    })?
+}
+
+/// Removes all that [`create`] has added. The standby was never promoted, so it holds only a copy.
+pub(super) async fn discard(
+    cluster: &Cluster,
+    group: &Group,
+    record: &Record,
+) -> anyhow::Result<()> {
+    let parameters = DeleteParams::default();
+    Box::pin(delete(cluster, group)).await?;
+    for name in claims(cluster, group).await? {
+        let deleted = cluster
+            .api::<PersistentVolumeClaim>()
+            .delete(&name, &parameters)
+            .await;
+        deleted.with_context(|| format!("deleting the PVC {name}"))?;
+    }
+    for name in &record.created_secrets {
+        let deleted = cluster.api::<Secret>().delete(name, &parameters).await;
+        deleted.with_context(|| format!("deleting the Secret {name}"))?;
+    }
+    Ok(())
+}

@@ -1,0 +1,385 @@
+//! Logs in to one server or Sentinel, and asks what it is and which others it knows.
+
+use std::{collections::BTreeMap, net::IpAddr};
+
+use anyhow::{bail, ensure};
+use duke_resp::cluster_nodes::Node;
+use k8s_openapi::api::core::v1::{Container, Pod, Volume};
+use kube::ResourceExt as _;
+use redis::Value;
+
+use super::{
+    credentials::{self, Password},
+    material::{self, Place, Text},
+    tunnel::{Connection, Refusal},
+};
+use crate::{
+    api::{DUKE_PORT, access::CLIENT_USER},
+    plugin::{arguments::source::Hints, cluster::Cluster},
+    redis_client::info::Info,
+};
+
+/// The most logins that are tried at one server.
+const LOGINS_MAX: usize = 300;
+/// The commands that a move needs, in forms that change nothing.
+const NEEDED: [&[&str]; 7] = [
+    &["INFO", "server"],
+    &["PSYNC"],
+    &["REPLCONF", "capa", "eof"],
+    &["CONFIG", "GET", "port"],
+    &["CONFIG", "SET", "no-such-directive", "0"],
+    &["CLIENT", "KILL", "ID", "0"],
+    &["ACL", "LIST"],
+];
+
+type Fields = BTreeMap<String, String>;
+
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(in crate::plugin) enum Role {
+    Master,
+    /// Also a server of a cluster that has no slots.
+    Replica,
+    Sentinel,
+}
+
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub(in crate::plugin) struct Login {
+    pub(in crate::plugin) user: String,
+    pub(in crate::plugin) password: Password,
+}
+
+/// A server or Sentinel.
+#[derive(Clone, Debug)]
+pub(in crate::plugin) struct Member {
+    pub(in crate::plugin) pod: Pod,
+    pub(in crate::plugin) texts: Vec<Text>,
+    /// The port that replied, and whether it did by TLS.
+    pub(in crate::plugin) port: (u16, bool),
+    /// `None` if the user `default` needs no password and suffices.
+    pub(in crate::plugin) login: Option<Login>,
+    /// The commands of [`NEEDED`] that the login cannot run, each with the server's reply.
+    pub(in crate::plugin) refused: BTreeMap<&'static str, Refusal>,
+    pub(in crate::plugin) role: Role,
+    pub(in crate::plugin) info: Info,
+    /// Empty if `CONFIG GET` is refused.
+    pub(in crate::plugin) config: Fields,
+    /// A Sentinel's name for its master.
+    pub(in crate::plugin) master_name: Option<String>,
+    /// Whether it gives its clients the DNS names of servers.
+    pub(in crate::plugin) announces_hostnames: bool,
+    /// How many masters of its cluster have slots.
+    pub(in crate::plugin) cluster_masters: usize,
+    /// The hosts and ports of the others that it knows. A server does not know its Sentinels' ports.
+    pub(super) peers: Vec<(String, Option<u16>)>,
+}
+
+impl Member {
+    /// `None` if no server or Sentinel listens on the port.
+    pub(super) async fn ask(
+        cluster: &Cluster,
+        pod: &Pod,
+        port: u16,
+        hints: &Hints,
+    ) -> anyhow::Result<Option<(Self, Connection)>> {
+        let name = pod.name_any();
+        let plain = Connection::open(cluster, &name, port, None).await?;
+        let texts = material::read(cluster, pod, &hints.secrets).await?;
+        let is_tls = plain.is_none();
+        let opened = match (plain, credentials::certificates(&texts)) {
+            (None, Some(tls)) => Connection::open(cluster, &name, port, Some(&tls)).await?,
+            (plain, _) => plain,
+        };
+        let Some(mut connection) = opened else {
+            return Ok(None);
+        };
+        let (login, refused) = log_in(&mut connection, &name, &texts, hints).await?;
+        let info: String = connection.require(&["INFO"]).await?;
+        let config = connection.call(&["CONFIG", "GET", "*"]).await?;
+        let mut member = Self {
+            pod: pod.clone(),
+            texts,
+            port: (port, is_tls),
+            login,
+            refused,
+            role: Role::Replica,
+            info: Info::parse(&info),
+            config: config.unwrap_or_default(),
+            master_name: None,
+            announces_hostnames: false,
+            cluster_masters: 0,
+            peers: Vec::new(),
+        };
+        if member.has_mode("sentinel") {
+            member.ask_sentinel(&mut connection).await?;
+        } else if member.is_cluster() {
+            member.read_nodes(&connection.require::<String>(&["CLUSTER", "NODES"]).await?);
+        } else {
+            let subscribers = connection
+                .call(&["CLIENT", "LIST", "TYPE", "pubsub"])
+                .await?;
+            member.read_replication(&info, &subscribers.unwrap_or_else(|_| String::new()));
+        }
+        Ok(Some((member, connection)))
+    }
+
+    async fn ask_sentinel(&mut self, connection: &mut Connection) -> anyhow::Result<()> {
+        self.role = Role::Sentinel;
+        let mut known: Vec<Fields> = connection.require(&["SENTINEL", "MASTERS"]).await?;
+        ensure!(
+            known.len() <= 1,
+            "the Sentinel in pod/{} monitors several masters, so it cannot move with one; write spec.standby yourself",
+            self.name()
+        );
+        self.master_name = known.first().and_then(|it| it.get("name").cloned());
+        let host = known.first().and_then(|it| it.get("ip"));
+        self.announces_hostnames = host.is_some_and(|it| it.parse::<IpAddr>().is_err());
+        if let Some(name) = &self.master_name {
+            for kind in ["SLAVES", "SENTINELS"] {
+                let listed: Vec<Fields> = connection.require(&["SENTINEL", kind, name]).await?;
+                known.extend(listed);
+            }
+        }
+        // Another pod may have the address of one that is gone.
+        known.retain(|it| it.get("flags").is_some_and(|it| !it.contains("down")));
+        let peer = |it: &Fields| Some((it.get("ip")?.clone(), Some(it.get("port")?.parse().ok()?)));
+        self.peers = known.iter().filter_map(peer).collect();
+        Ok(())
+    }
+
+    pub(super) fn read_nodes(&mut self, nodes: &str) {
+        let endpoint = self.config.get("cluster-preferred-endpoint-type");
+        self.announces_hostnames = endpoint.is_some_and(|it| it == "hostname");
+        for node in nodes.lines().filter_map(Node::parse) {
+            let is_master = node.has("master") && !node.join_slots(",").is_empty();
+            self.cluster_masters += usize::from(is_master);
+            if node.has("myself") && is_master {
+                self.role = Role::Master;
+            } else if !["fail", "handshake", "noaddr"]
+                .iter()
+                .any(|it| node.has(it))
+            {
+                self.peers.push((node.ip.to_owned(), Some(node.port)));
+            }
+        }
+    }
+
+    /// `subscribers` is a `CLIENT LIST`, in which Sentinels name their connections.
+    pub(super) fn read_replication(&mut self, info: &str, subscribers: &str) {
+        if self.info.text("role") == "master" {
+            self.role = Role::Master;
+        } else {
+            let port = self.info.text("master_port").parse().ok();
+            self.peers
+                .push((self.info.text("master_host").to_owned(), port));
+        }
+        let value = |line: &str, name: &str| {
+            let mut pairs = line.split([',', ' ']);
+            pairs.find_map(|it| Some(it.strip_prefix(name)?.to_owned()))
+        };
+        let replicas = info.lines().filter(|it| it.starts_with("slave"));
+        let replicas = replicas.filter_map(|line| {
+            let line = line.split_once(':')?.1;
+            Some((
+                value(line, "ip=")?,
+                Some(value(line, "port=")?.parse().ok()?),
+            ))
+        });
+        let sentinels = subscribers
+            .lines()
+            .filter(|it| it.contains(" name=sentinel-"));
+        let sentinels = sentinels.filter_map(|line| {
+            let address = value(line, "addr=")?;
+            Some((
+                address
+                    .rsplit_once(':')?
+                    .0
+                    .trim_matches(['[', ']'])
+                    .to_owned(),
+                None,
+            ))
+        });
+        self.peers.extend(replicas.chain(sentinels));
+    }
+
+    pub(in crate::plugin) fn name(&self) -> String {
+        self.pod.name_any()
+    }
+
+    pub(super) fn run_id(&self) -> &str {
+        self.info.text("run_id")
+    }
+
+    fn has_mode(&self, mode: &str) -> bool {
+        [self.info.text("redis_mode"), self.info.text("server_mode")].contains(&mode)
+    }
+
+    pub(in crate::plugin) fn is_cluster(&self) -> bool {
+        self.has_mode("cluster")
+    }
+
+    pub(in crate::plugin) fn is_valkey(&self) -> bool {
+        !self.info.text("valkey_version").is_empty()
+    }
+
+    pub(in crate::plugin) fn version(&self) -> &str {
+        let name = if self.is_valkey() {
+            "valkey_version"
+        } else {
+            "redis_version"
+        };
+        self.info.text(name)
+    }
+
+    /// The bytes that its data takes, without the buffers of clients and replication.
+    pub(in crate::plugin) fn dataset(&self) -> u64 {
+        let buffers = [
+            "mem_clients_normal",
+            "mem_clients_slaves",
+            "mem_replication_backlog",
+            "mem_aof_buffer",
+        ];
+        let buffers = buffers.iter().map(|it| self.info.number(it)).sum();
+        self.info.number("used_memory").saturating_sub(buffers)
+    }
+
+    /// Every port that it listens on, and whether by TLS.
+    pub(in crate::plugin) fn ports(&self) -> BTreeMap<u16, bool> {
+        let configured = [("port", false), ("tls-port", true)].into_iter();
+        let configured = configured
+            .filter_map(|(name, is_tls)| Some((self.config.get(name)?.parse().ok()?, is_tls)));
+        configured
+            .chain([self.port])
+            .filter(|it| it.0 != 0)
+            .collect()
+    }
+
+    /// The container that it runs in.
+    pub(in crate::plugin) fn container(&self) -> Option<&Container> {
+        let has_port = |container: &&Container| {
+            let mut ports = container.ports.iter().flatten();
+            ports.any(|it| it.container_port == i32::from(self.port.0))
+        };
+        let is_server = |it: &&Container| {
+            let image = it.image.as_deref().unwrap_or_default();
+            let is_helper = image.contains("exporter") || it.name.contains("sentinel");
+            !is_helper && (image.contains("redis") || image.contains("valkey"))
+        };
+        let all = &self.pod.spec.as_ref()?.containers;
+        (all.iter().find(has_port))
+            .or_else(|| all.iter().find(is_server))
+            .or_else(|| all.first())
+    }
+
+    /// The volume that holds its data directory.
+    pub(in crate::plugin) fn data_volume(&self) -> Option<&Volume> {
+        let folder = std::path::Path::new(self.config.get("dir").map_or("/data", String::as_str));
+        let mounts = self.container()?.volume_mounts.iter().flatten();
+        let mounts = mounts.filter(|it| folder.starts_with(&it.mount_path));
+        let mount = mounts.max_by_key(|it| it.mount_path.len())?;
+        let mut volumes = self.pod.spec.as_ref()?.volumes.iter().flatten();
+        volumes.find(|it| it.name == mount.name)
+    }
+}
+
+/// The port of the Sentinel in a pod.
+pub(super) fn sentinel_port(pod: &Pod) -> u16 {
+    let containers = pod.spec.iter().flat_map(|it| &it.containers);
+    let mut ports = containers.flat_map(|it| it.ports.iter().flatten());
+    let named = ports.find(|it| it.name.iter().any(|name| name.contains("sentinel")));
+    named
+        .and_then(|it| it.container_port.try_into().ok())
+        .unwrap_or(DUKE_PORT)
+}
+
+/// Logs in as the first user that no ACL rule hinders, or else as the least hindered one.
+async fn log_in(
+    connection: &mut Connection,
+    pod: &str,
+    texts: &[Text],
+    hints: &Hints,
+) -> anyhow::Result<(Option<Login>, BTreeMap<&'static str, Refusal>)> {
+    let passwords = credentials::passwords(texts);
+    let users = credentials::users(texts, hints.user.as_deref());
+    let logins = users.iter().flat_map(|user| {
+        passwords.iter().map(|it| Login {
+            user: user.clone(),
+            password: it.clone(),
+        })
+    });
+    let mut best: Option<(usize, Option<Login>, _)> = None;
+    for login in std::iter::once(None)
+        .chain(logins.map(Some))
+        .take(LOGINS_MAX)
+    {
+        if !authenticate(connection, login.as_ref()).await? {
+            continue;
+        }
+        let refused = refused_commands(connection, login.as_ref()).await?;
+        let denied = refused
+            .values()
+            .filter(|it| it.starts_with("NOPERM"))
+            .count();
+        if denied == 0 {
+            return Ok((login, refused));
+        }
+        // No command returns to the state without a login.
+        if best
+            .as_ref()
+            .is_none_or(|(least, login, _)| denied < *least || login.is_none())
+        {
+            best = Some((denied, login, refused));
+        }
+    }
+    let Some((_, login, refused)) = best else {
+        let mut places: Vec<&Place> = passwords.iter().map(|it| &it.place).collect();
+        places.sort();
+        places.dedup();
+        let places: Vec<String> = places.iter().map(ToString::to_string).collect();
+        let problem = if places.is_empty() {
+            "needs a password, and its spec refers to none".to_owned()
+        } else {
+            format!("accepts no password from {}", places.join(" or "))
+        };
+        bail!(
+            "pod/{pod} {problem}; name a Secret that has the right one with --secret, and its user with --user unless that is default"
+        );
+    };
+    authenticate(connection, login.as_ref()).await?;
+    Ok((login, refused))
+}
+
+async fn authenticate(connection: &mut Connection, login: Option<&Login>) -> anyhow::Result<bool> {
+    let Some(Login { user, password }) = login else {
+        let reply = connection.call::<Value>(&["PING"]).await?;
+        return Ok(!reply.is_err_and(|it| it.starts_with("NOAUTH")));
+    };
+    // Only this form exists before Redis 6, and only it fails for a user without a password.
+    if user == CLIENT_USER {
+        return connection.run(&["AUTH", &password.value]).await;
+    }
+    connection.run(&["AUTH", user, &password.value]).await
+}
+
+async fn refused_commands(
+    connection: &mut Connection,
+    login: Option<&Login>,
+) -> anyhow::Result<BTreeMap<&'static str, Refusal>> {
+    let mut refused = BTreeMap::new();
+    for words in NEEDED {
+        if let Err(reply) = connection.call::<Value>(words).await?
+            && (reply.starts_with("NOPERM") || reply.contains("unknown command"))
+        {
+            let reply = reply.split(", with args").next().unwrap_or_default();
+            refused.insert(words[0], reply.to_owned());
+        }
+    }
+    // A server checks the number of arguments before the permission, and a complete PSYNC would start a sync.
+    let user = login.map_or(CLIENT_USER, |it| &it.user);
+    let dry_run = ["ACL", "DRYRUN", user, "PSYNC", "?", "-1"];
+    if let Ok(verdict) = connection.call::<String>(&dry_run).await?
+        && verdict != "OK"
+    {
+        refused.insert("PSYNC", format!("NOPERM {verdict}"));
+    }
+    Ok(refused)
+}
