@@ -21,8 +21,8 @@ mod project;
 pub mod released;
 
 pub(crate) use project::{
-    OPTIMISED, development_build, ensure_release, ensure_without_mover, layer, release_programs,
-    sentinel,
+    OPTIMISED, development_build, ensure_release, ensure_without_mover, layer, release_plugin,
+    release_programs, sentinel,
 };
 pub use project::{ensure as ensure_project, operator, programs};
 

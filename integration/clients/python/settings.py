@@ -26,4 +26,5 @@ SERVER_TLS = {**TLS, "ssl_check_hostname": VERIFIES_HOSTS} if authority else {}
 TIMEOUTS = {} if HAS_DEFAULTS else {"socket_timeout": 1, "socket_connect_timeout": 1}
 
 SENTINEL = {"password": os.environ.get("SENTINEL_PASSWORD"), **TIMEOUTS, **TLS}
-SERVER = {"password": os.environ.get("REDIS_PASSWORD"), **TIMEOUTS, **SERVER_TLS}
+USER = {"username": os.environ["REDIS_USERNAME"]} if "REDIS_USERNAME" in os.environ else {}
+SERVER = {**USER, "password": os.environ.get("REDIS_PASSWORD"), **TIMEOUTS, **SERVER_TLS}

@@ -11,6 +11,7 @@ mod lost_node;
 mod machine;
 mod markdown;
 mod method;
+mod migration;
 mod one_pod;
 mod page;
 mod plot;
@@ -66,6 +67,7 @@ enum Subject {
     Creation,
     OnePod,
     Promotion,
+    Migration,
     ClusterClients,
     Resharding,
     Synchronous,
@@ -97,6 +99,7 @@ impl Subject {
                 | Self::Creation
                 | Self::OnePod
                 | Self::Promotion
+                | Self::Migration
                 | Self::ClusterClients
                 | Self::Resharding
         )
@@ -240,6 +243,7 @@ async fn measure(
         Subject::Tls => vec![Box::pin(tls::measure(&pods().await?, samples)).await?],
         Subject::Load => vec![Box::pin(load::measure(&pods().await?, megabytes, samples)).await?],
         Subject::Capacity => vec![Box::pin(capacity::measure(&pods().await?, setup)).await?],
+        Subject::Migration => vec![Box::pin(migration::measure(&pods().await?, setup)).await?],
         Subject::Creation => vec![Box::pin(creation::measure(&pods().await?, samples)).await?],
         Subject::OnePod => vec![Box::pin(one_pod::measure(&pods().await?, samples)).await?],
         Subject::Promotion => vec![Box::pin(promotion::measure(&pods().await?, samples)).await?],

@@ -114,11 +114,20 @@ pub(crate) async fn ensure_release() -> Result<Archive> {
 
 /// Builds the image's programs as the Dockerfile does, and returns their directory.
 pub(crate) async fn release_programs() -> Result<PathBuf> {
+    release_build(PROGRAMS).await
+}
+
+/// The same for `kubectl-pipeline`.
+pub(crate) async fn release_plugin() -> Result<PathBuf> {
+    release_build(&["kubectl-pipeline"]).await
+}
+
+async fn release_build(programs: &[&str]) -> Result<PathBuf> {
     let target = place::folder(place::target()?.join("image"))?;
     let mut command = static_build("release", &target, PROGRAMS);
     process::by_hand(&mut command)
         .current_dir(place::workspace())
-        .args(PROGRAMS.iter().flat_map(|name| ["--bin", name]));
+        .args(programs.iter().flat_map(|name| ["--bin", name]));
     progress::step("building the release programs", process::run(&mut command)).await?;
     Ok(target.join(TARGET).join("release"))
 }

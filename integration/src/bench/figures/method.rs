@@ -34,8 +34,9 @@ pub(super) const fn of(subject: Subject) -> &'static str {
              master's used memory without replication buffers, as a share of the limit. The replica's pod is then replaced, while \
              one client overwrites all keys evenly, targeting 10,000 a second in batches of 5 ms. The full sync is timed to 0.1 s, \
              until the replica has loaded it. *Slowest write* is the longest time without an acknowledged batch. *Half share* sets \
-             `maxMemoryPercent: 50`, and the plain StatefulSet has `maxmemory` at 75%. Rows have up to three samples, and times \
-             come from those without an OOM kill."
+             `maxMemoryPercent: 50`, and the plain StatefulSet has `maxmemory` at 75%. The client then writes as fast as it can for \
+             3 s without a fork, and last at 200 a second through a kill of the master. Rows have up to three samples, and times come \
+             from those without an OOM kill."
         }
         Subject::Creation => {
             "From the creation of a Pipeline until it is `Ready`, with its images on the nodes. The bare pods are six Redis \
@@ -49,6 +50,11 @@ pub(super) const fn of(subject: Subject) -> &'static str {
         Subject::Promotion => {
             "From the last write at a fenced source to the first through the standby's Service. \
              For shards, `readOnly` fences another ShardedPipeline, and the gap is that of the slowest shard."
+        }
+        Subject::Migration => {
+            "`kubectl pipeline migrate` moves one Redis 7.2 pod with incompressible 1 KB values into a group of one pod with a PVC. \
+             The time includes the start of all pods, whose images are on the nodes. redis-py on its default settings writes every \
+             5 ms through the old Service. Rows have up to three samples."
         }
         Subject::ClusterClients => {
             "Gaps of cluster clients in pods, with the [guide's settings](sharding.md#connect). Each writes every 10 ms. \

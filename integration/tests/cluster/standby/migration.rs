@@ -1,22 +1,14 @@
-//! The migration guide's commands move a Sentinel group while unchanged client libraries write to it.
+//! `kubectl pipeline migrate` moves each kind of deployment while unchanged client libraries write to it.
 
-use std::{collections::HashSet, fs, path::Path, time::Duration};
+use anyhow::{Context, Result};
+use integration::scene::patiently;
 
-use anyhow::{Context, Result, ensure};
-use integration::{
-    build, image, place,
-    scene::patiently,
-    verify::clients::{self, Client, Write, longest},
-};
-use tempfile::TempDir;
-use tokio::time::Instant;
+use self::scene::{Application, Move};
+use crate::bed::{Bed, SETTLE};
 
-use crate::{
-    bed::{Bed, SETTLE},
-    support::{Group, figure, group::CLIENTS},
-};
-
-const GUIDE: &str = "docs/migration.md";
+mod chart;
+mod plain;
+mod scene;
 
 /// The kind of spotahome's operator, as far as it is asked for.
 const KIND: &str = r"
@@ -33,18 +25,6 @@ spec:
       storage: true
       schema: { openAPIV3Schema: { type: object, x-kubernetes-preserve-unknown-fields: true } }
 ";
-
-const HANG: Duration = Duration::from_mins(12);
-const PASSWORD: &str = "tea & biscuits";
-
-/// Shell functions for the scripts below.
-const HELPERS: &str = r#"
-ask() { kubectl exec $1 -c redis -- env REDISCLI_AUTH='tea & biscuits' redis-cli "${@:2}"; }
-ip() { kubectl get pod $1 -o jsonpath='{.status.podIP}'; }
-retry() { for _ in $(seq 300); do eval "$1" > /dev/null && return; sleep 1; done; echo "timed out: $1" >&2; return 1; }
-in_sync() { for pod; do retry "ask $pod ROLE | grep -x connected"; done; }
-fill() { ask $1 DEBUG POPULATE $2 key $3; ask $1 SET 'with a space' x EX 86400; ask $1 -n 3 SADD leaves green black; }
-"#;
 
 /// Does the work of spotahome's operator: it owns the Service, and configures replication and the Sentinels.
 const START_SPOTAHOME: &str = r#"
@@ -79,235 +59,149 @@ kubectl wait pipeline/shop --for=jsonpath={.status.standby.history}=$history --t
 kubectl wait pipeline/shop --for=jsonpath='{.status.conditions[?(@.type=="Following")].reason}'=AsWanted --timeout=5m
 "#;
 
-/// Records a release with the chart's values, and loads 1 GB.
+/// Loads 1 GB.
 const START_BITNAMI: &str = r"
-mkdir redis; echo '{ apiVersion: v2, name: redis, version: 20.0.0 }' > redis/Chart.yaml
-helm install shop ./redis --values - << END
-architecture: replication
-image: { repository: bitnami/redis, tag: '7.0' }
-auth: { existingSecret: redis-auth }
-sentinel: { enabled: true }
-commonConfiguration: appendonly yes
-replica: { replicaCount: 2, disableCommands: [], persistence: { size: 4Gi } }
-END
 kubectl rollout status statefulset/shop-redis-node --timeout=5m
 fill shop-redis-node-0 1000000 1000
 ask shop-redis-node-1 REPLICAOF $(ask shop-redis-node-0 CONFIG GET replica-announce-ip | tail -n 1) 6379
 in_sync shop-redis-node-1
 ";
 
-/// A kind of deployment to migrate from.
-struct Origin {
-    /// The Service of its Sentinels.
-    service: &'static str,
-    sentinel_password: &'static str,
-    /// The client libraries that write to it.
-    libraries: &'static [&'static str],
-    /// The number of keys that its start script creates.
-    keys: usize,
-    /// What the guide says to type instead of its commands for spotahome's operator.
-    changes: &'static [(&'static str, &'static str)],
-    /// Runs while the standby follows.
-    disturbance: &'static str,
-}
+const START_VALKEY: &str = r#"
+kubectl rollout status statefulset/shop-node --timeout=5m
+admin() { kubectl exec $1 -c valkey -- valkey-cli --no-auth-warning --user admin --pass of-admins "${@:2}"; }
+admin shop-node-0 DEBUG POPULATE 1000
+for pod in shop-node-{1,2}; do admin $pod REPLICAOF $(ip shop-node-0) 6379; retry "admin $pod ROLE | grep -x connected"; done
+for pod in shop-node-{0,1,2}; do
+  kubectl exec -i $pod -c sentinel -- valkey-cli -p 26379 << END
+SENTINEL MONITOR mymaster $(ip shop-node-0) 6379 2
+SENTINEL SET mymaster auth-user admin auth-pass of-admins
+END
+done
+"#;
 
-const SPOTAHOME: Origin = Origin {
-    service: "rfs-shop",
-    sentinel_password: "",
-    libraries: &["redis-py"],
-    keys: 1000,
-    changes: &[],
-    disturbance: FAIL_OVER,
-};
+const START_CLUSTER: &str = r#"
+openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=old-ca -keyout ca.key -out ca.crt
+openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=shop -CA ca.crt -CAkey ca.key -keyout tls.key -out tls.crt \
+  -addext basicConstraints=CA:FALSE -addext subjectAltName=DNS:shop,DNS:shop.migration-cluster.svc.cluster.local
+kubectl create secret generic shop-crt --from-file=ca.crt --from-file=tls.crt --from-file=tls.key
+kubectl rollout status statefulset/shop --timeout=5m
+tls='--tls --cacert /tls/ca.crt'
+ask shop-0 $tls --cluster create $(for pod in shop-{0,1,2}; do echo $(ip $pod):6379; done) --cluster-yes
+for pod in shop-{0,1,2}; do retry "ask $pod $tls CLUSTER INFO | grep cluster_state:ok"; done
+"#;
 
-const BITNAMI: Origin = Origin {
-    service: "shop-redis",
-    sentinel_password: PASSWORD,
-    libraries: &["redis-py", "go-redis"],
-    keys: 1_000_000,
-    changes: &[
-        (
-            "kubectl get redisfailover shop -o yaml | kubectl pipeline import",
-            "helm get values shop --all | kubectl pipeline import --name shop",
-        ),
-        ("kubectl delete redisfailover shop --cascade=orphan", ""),
-        (
-            "app.kubernetes.io/name=shop,app.kubernetes.io/part-of=redis-failover",
-            "app.kubernetes.io/instance=shop,app.kubernetes.io/name=redis",
-        ),
-        ("rfs-shop", "shop-redis"),
-    ],
-    disturbance: "",
-};
-
-/// A client library that knows only the old Service.
-struct Application {
-    library: &'static str,
-    client: Client,
-    acknowledged: Vec<Write>,
-}
-
-impl Origin {
-    /// The guide's command blocks.
-    fn steps(&self) -> Result<Vec<String>> {
-        let mut page = fs::read_to_string(place::workspace().join(GUIDE))?;
-        for (old, new) in self.changes {
-            ensure!(page.contains(old) && page.contains(new), "{old}: {new}");
-            page = page.replace(old, new);
-        }
-        let blocks = page.split("```console").skip(1);
-        let blocks = blocks.filter_map(|rest| Some(rest.split_once("```")?.0));
-        Ok(blocks.map(|block| block.replace("\n   $ ", "\n")).collect())
-    }
-
-    async fn start_applications(&self, group: &Group<'_>, log: &Path) -> Result<Vec<Application>> {
-        let address = format!(
-            "{}.{}.svc.cluster.local:26379",
-            self.service, group.scene.namespace
-        );
-        let mut applications = Vec::new();
-        for &library in self.libraries {
-            let mut env = group.bed.program_on(CLIENTS, "env")?;
-            env.env("REDIS_PASSWORD", PASSWORD)
-                .env("SENTINEL_PASSWORD", self.sentinel_password);
-            let program = clients::program(library).await?;
-            let client = program.start(env, &address, format!("write:{library}:"), log)?;
-            applications.push(Application {
-                library,
-                client,
-                acknowledged: Vec::new(),
-            });
-        }
-        Ok(applications)
-    }
-
-    async fn migrate(&self, group: &Group<'_>) -> Result<()> {
-        let (steps, folder) = (self.steps()?, TempDir::new()?);
-        let log = folder.path().join("log");
-        let mut applications = self.start_applications(group, &log).await?;
-        await_writes(&mut applications, &log).await?;
-        typed(group, &steps[0].replace("=30m", "=10m")).await?;
-        typed(group, self.disturbance).await?;
-        await_writes(&mut applications, &log).await?;
-
-        let cut_over = Instant::now();
-        let printed = typed(group, &steps[1..].concat()).await?;
-        for words in [
-            "Checks passed",
-            "Ready for the cut-over",
-            "Promoted: ",
-            "Took over",
-        ] {
-            ensure!(printed.contains(words), "{printed}");
-        }
-        await_writes(&mut applications, &log).await?;
-
-        let keys = typed(group, "kubectl pipeline cli shop -- KEYS 'write:*'").await?;
-        let keys: HashSet<&str> = keys.lines().collect();
-        for Application {
-            library,
-            acknowledged,
-            ..
-        } in applications
-        {
-            let is_lost = |write: &&Write| {
-                !keys.contains(format!("write:{library}:{}", write.number).as_str())
-            };
-            let (lost, total) = (
-                acknowledged.iter().filter(is_lost).count(),
-                acknowledged.len(),
-            );
-            let pause = longest(&acknowledged, cut_over)
-                .unwrap_or_default()
-                .as_millis();
-            figure(
-                &format!("migration from {}, {library}", self.service),
-                format!("write pause {pause} ms, {lost} of {total} acknowledged writes lost"),
-            );
-            ensure!(lost == 0, "{library} lost {lost} writes");
-        }
-        self.check_result(group).await
-    }
-
-    /// The old data is there, `promote` can be repeated, and the Pipeline owns the Service without `spec.standby`.
-    async fn check_result(&self, group: &Group<'_>) -> Result<()> {
-        let Self { service, keys, .. } = self;
-        let script = format!(
-            r#"set -x
-            [ $(kubectl pipeline cli shop -- KEYS 'key:*' | wc -l) = {keys} ]
-            [ $(kubectl pipeline cli shop -- TTL 'with a space') -gt 0 ]
-            [ $(kubectl pipeline cli shop -- -n 3 SCARD leaves) = 2 ]
-            kubectl wait service/{service} --for=jsonpath='{{.metadata.ownerReferences[0].kind}}'=Pipeline --timeout=2m
-            kubectl pipeline promote shop --service {service}=Discovery
-            kubectl patch pipeline shop --type=merge -p '{{"spec":{{"standby":null}}}}'
-            kubectl wait pipeline/shop --for=condition=Ready --timeout=5m"#
-        );
-        typed(group, &script).await.map(drop)
-    }
-}
-
-/// Waits until every application writes, and collects what was acknowledged.
-async fn await_writes(applications: &mut [Application], log: &Path) -> Result<()> {
-    for application in applications {
-        let (writes, is_writing) = application.client.writes(Instant::now(), 20, SETTLE).await;
-        ensure!(
-            is_writing,
-            "{} cannot write: {:?}",
-            application.library,
-            fs::read_to_string(log)?.lines().next_back()
-        );
-        // Each batch starts with the last write of the one before.
-        application.acknowledged.pop();
-        application.acknowledged.extend(writes);
-    }
-    Ok(())
-}
-
-/// Types lines in the group's namespace, where `kubectl pipeline` is installed.
-async fn typed(group: &Group<'_>, lines: &str) -> Result<String> {
-    let programs = image::operator().await?;
-    let (helm, folder) = (build::ensure_helm().await?, TempDir::new()?);
-    let script = format!(
-        "set -e; export PATH={}:$(dirname {}):$PATH; cd {}; cp $KUBECONFIG config; export KUBECONFIG=$PWD/config\n\
-         kubectl config set-context --current --namespace={} > /dev/null{HELPERS}{lines}",
-        programs.display(),
-        helm.display(),
-        folder.path().display(),
-        group.scene.namespace,
-    );
-    let output = tokio::time::timeout(HANG, group.bed.shell(&script)).await;
-    output.with_context(|| format!("timed out: {lines}"))?
-}
-
+/// The guide's way for a source with an operator, and for a standby that the user has created.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_group_of_another_operator_is_moved_as_the_guide_says() -> Result<()> {
     let bed = Bed::get().await?;
-    let group = Group::of(&bed, bed.scene("migration").await?);
-    group.scene.apply(KIND).await?;
+    let mut shop = Move::begin(&bed, "migration", KIND).await?;
     patiently("the kind is known", SETTLE, async || {
-        group
-            .scene
-            .apply(include_str!("migration/spotahome.yaml"))
-            .await
+        let scene = &shop.group.scene;
+        scene.apply(include_str!("migration/spotahome.yaml")).await
     })
     .await?;
-    typed(&group, START_SPOTAHOME).await?;
-    SPOTAHOME.migrate(&group).await?;
+    shop.typed(START_SPOTAHOME).await?;
+    shop.start(Application::of_sentinels("redis-py", "rfs-shop"))
+        .await?;
+    let steps = scene::blocks("docs/migration.md")?;
+    shop.typed(
+        &steps[1]
+            .replace("shop-redis-master", "rfs-shop")
+            .replace("shop-redis", "shop")
+            .replace("--follow", "--follow --name shop"),
+    )
+    .await?;
+    shop.typed("kubectl wait pipeline/shop --for=condition=Ready --timeout=5m")
+        .await?;
+    shop.typed(FAIL_OVER).await?;
+    shop.typed(
+        "refused 'redisfailover shop --cascade=orphan' migrate service/rfs-shop --name shop --yes",
+    )
+    .await?;
+    shop.typed("kubectl delete redisfailover shop --cascade=orphan")
+        .await?;
+    shop.migrate("service/rfs-shop --name shop").await?;
+    shop.has_every_write("shop").await?;
+    shop.has_filled_keys("shop", 1000).await?;
+    shop.typed("retry '[ -z \"$(kubectl get pods -o name -l app.kubernetes.io/part-of=redis-failover)\" ]'").await?;
     bed.kubectl(&["delete", "crd", "redisfailovers.databases.spotahome.com"])
         .await
         .context("the kind is taken away again")?;
-    group.end().await
+    shop.group.end().await
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_group_of_bitnamis_chart_is_moved_as_the_guide_says() -> Result<()> {
+async fn a_large_group_with_sentinel_sidecars_and_hostnames_is_moved() -> Result<()> {
     let bed = Bed::get().await?;
-    let group = Group::of(&bed, bed.scene("migration-chart").await?);
-    group
-        .scene
-        .apply(include_str!("migration/bitnami.yaml"))
+    let mut shop = Move::begin(
+        &bed,
+        "migration-sidecars",
+        include_str!("migration/bitnami.yaml"),
+    )
+    .await?;
+    shop.typed(START_BITNAMI).await?;
+    for library in ["redis-py", "go-redis"] {
+        let mut application = Application::of_sentinels(library, "shop-redis");
+        application
+            .environment
+            .push(("SENTINEL_PASSWORD", scene::PASSWORD.to_owned()));
+        shop.start(application).await?;
+    }
+    shop.migrate("service/shop-redis").await?;
+    shop.has_every_write("shop-redis").await?;
+    shop.has_filled_keys("shop-redis", 1_000_000).await?;
+    shop.group.end().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn valkey_with_sentinels_keeps_its_acl_users() -> Result<()> {
+    let bed = Bed::get().await?;
+    let mut shop = Move::begin(
+        &bed,
+        "migration-valkey",
+        include_str!("migration/valkey.yaml"),
+    )
+    .await?;
+    shop.typed(START_VALKEY).await?;
+    let mut application = Application::of_sentinels("redis-py", "shop");
+    application.environment = vec![
+        ("REDIS_USERNAME", "app".to_owned()),
+        ("REDIS_PASSWORD", "of-the-app".to_owned()),
+    ];
+    shop.start(application).await?;
+    shop.typed("refused 'name its Secret with --secret' migrate service/shop --yes")
         .await?;
-    typed(&group, START_BITNAMI).await?;
-    BITNAMI.migrate(&group).await?;
-    group.end().await
+    shop.migrate("service/shop --secret reports").await?;
+    shop.has_every_write("shop").await?;
+    let logins = r#"
+        as() { kubectl exec pipeline-shop-0 -c pipeline -- valkey-cli --no-auth-warning -h pipeline-shop --user "$1" --pass "${@:2}"; }
+        [ "$(as reports of-reports GET key:1)" = value:1 ]
+        as reports of-reports SET key:1 x | grep NOPERM
+        as app of-the-app GET key:1 | grep NOPERM"#;
+    shop.typed(logins).await?;
+    shop.group.end().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_cluster_with_tls_keeps_its_port_its_ca_and_its_clients() -> Result<()> {
+    let bed = Bed::get().await?;
+    let mut shop = Move::begin(
+        &bed,
+        "migration-cluster",
+        include_str!("migration/cluster.yaml"),
+    )
+    .await?;
+    shop.typed(START_CLUSTER).await?;
+    let mut application = Application::of_cluster("redis-py", "shop");
+    let authority = shop.folder.path().join("ca.crt");
+    application
+        .environment
+        .push(("REDIS_CA", authority.display().to_string()));
+    shop.start(application).await?;
+    shop.migrate("service/shop").await?;
+    shop.has_every_write("shop-s0 shop-s1 shop-s2").await?;
+    shop.typed("kubectl wait shardedpipeline/shop --for=condition=Ready --timeout=5m")
+        .await?;
+    shop.group.end().await
 }

@@ -1,0 +1,80 @@
+//! An application's chart exchanges its Redis subchart for ours, as the guide says.
+
+use anyhow::Result;
+
+use super::scene::{self, Application, Move};
+use crate::bed::Bed;
+
+/// The chart `shop` with a subchart in the layout of Bitnami's, which generates the Secret.
+const INSTALL: &str = r#"
+mkdir -p shop/templates shop/charts/redis/templates
+echo '{ apiVersion: v2, name: shop, version: 1.0.0 }' > shop/Chart.yaml
+echo '{ apiVersion: v1, kind: ConfigMap, metadata: { name: shop }, data: { version: "{{ .Release.Revision }}" } }' > shop/templates/app.yaml
+echo '{ apiVersion: v2, name: redis, version: 20.0.0 }' > shop/charts/redis/Chart.yaml
+sed 's/name: shop-auth/name: shop-redis/; s/\bshop\( \?}\)/shop-redis-master\1/' \
+  $REPOSITORY/integration/tests/cluster/standby/migration/deployment.yaml > shop/charts/redis/templates/redis.yaml
+helm install shop ./shop --wait $INSTALL_FLAGS
+fill deployment/shop-redis-master 1000 100
+"#;
+
+/// Neither an upgrade nor a rollback touches the Service.
+const BETWEEN: &str = r#"
+kubectl wait service/shop-redis-master --for=jsonpath='{.metadata.ownerReferences[0].kind}'=Pipeline --timeout=2m
+kubectl wait pipeline/shop-redis --for=condition=Ready --timeout=5m
+routing() { kubectl get service shop-redis-master -o jsonpath='{.metadata.uid} {.spec}'; }
+routing > routing
+for flags in '' '--server-side=true --force-conflicts' --server-side=false; do
+  if helm upgrade shop ./shop $flags 2> error; then exit 1; fi
+  grep 'cannot be imported into the current release' error
+done
+helm rollback shop 1
+[ "$(routing)" = "$(cat routing)" ]
+kubectl get pod pipeline-shop-redis-0 -o jsonpath='{.metadata.uid}' > pod
+rm -r shop/charts/redis
+echo "{ apiVersion: v2, name: shop, version: 2.0.0, dependencies: [
+  { name: pipeline, alias: redis, version: 0.1.0, repository: 'file://$REPOSITORY/charts/pipeline' }] }" > shop/Chart.yaml
+"#;
+
+const AFTER: &str = r#"
+helm get manifest shop | grep 'kind: Pipeline'
+[ -z "$(kubectl get deployment shop-redis-master --ignore-not-found -o name)" ]
+kubectl get secret shop-redis
+helm upgrade shop ./shop --wait
+# As after a failed upgrade with --rollback-on-failure.
+helm rollback shop 1
+helm upgrade shop ./shop --wait
+[ "$(kubectl get service shop-redis-master -o jsonpath='{.metadata.uid} {.spec}')" = "$(cat routing)" ]
+[ "$(kubectl get pod pipeline-shop-redis-0 -o jsonpath='{.metadata.uid}')" = "$(cat pod)" ]
+"#;
+
+async fn exchange(namespace: &str, flags: &str) -> Result<()> {
+    let bed = Bed::get().await?;
+    let mut shop = Move::begin(&bed, namespace, "").await?;
+    shop.typed(&format!("INSTALL_FLAGS={flags}{INSTALL}"))
+        .await?;
+    shop.start(Application::of_service(
+        "redis-py",
+        "shop-redis-master",
+        6379,
+    ))
+    .await?;
+    let steps = scene::blocks("docs/from-a-subchart.md")?;
+    let arguments = steps[0].trim_start_matches("kubectl pipeline migrate ");
+    shop.migrate(arguments).await?;
+    shop.typed(BETWEEN).await?;
+    shop.typed(&steps[1..3].join("\n")).await?;
+    shop.typed(AFTER).await?;
+    shop.has_every_write("shop-redis").await?;
+    shop.has_filled_keys("shop-redis", 1000).await?;
+    shop.group.end().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_subchart_is_exchanged_for_ours_as_the_guide_says() -> Result<()> {
+    exchange("migration-helm", "").await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_subchart_of_a_release_from_helm_3_is_exchanged() -> Result<()> {
+    exchange("migration-helm-3", "--server-side=false").await
+}
