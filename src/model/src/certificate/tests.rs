@@ -191,3 +191,16 @@ fn a_certificate_tells_when_it_ends() {
     };
     assert_eq!(none.expiry(), None);
 }
+
+#[test]
+fn members_know_each_other_by_a_certificate_whose_service_has_left_the_spec() {
+    let names = Names::new("oolong");
+    let own = names.own_hosts("tea");
+    let peers = |hosts: [&str; 2]| {
+        let certificate = authority().issue("old", &hosts.map(str::to_owned), now());
+        peer_names(&certificate.unwrap(), &names, "tea")
+    };
+    assert_eq!(peers([HOST, "old.tea.svc"]), own);
+    let widened = peers(["old.tea.svc", "old.coffee.svc"]);
+    assert_eq!(widened, [own, vec!["old.tea.svc".to_owned()]].concat());
+}

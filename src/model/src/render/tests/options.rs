@@ -196,6 +196,24 @@ fn shared_settings_reach_every_object() {
 }
 
 #[test]
+fn an_additional_service_has_its_own_ports() {
+    for (ports, expected) in [
+        ("", vec![("redis", 6379), ("redis-tls", 6380)]),
+        ("port: 7000", vec![("redis", 7000), ("redis-tls", 6380)]),
+        ("tlsPort: 6379", vec![("redis-tls", 6379)]),
+    ] {
+        let resolved = resolved(yaml(&format!(
+            "{{tls: {{plaintext: Allowed}}, services: {{additional: [{{name: old, target: Master, {ports}}}]}}}}"
+        )));
+        let service = crate::render::service::additional(&resolved).next();
+        let rendered = service.unwrap().spec.unwrap().ports.unwrap();
+        let rendered = rendered.iter().map(|it| (it.name.as_deref(), it.port));
+        let expected = expected.iter().map(|(name, port)| (Some(*name), *port));
+        assert!(rendered.eq(expected), "{ports}");
+    }
+}
+
+#[test]
 fn admin_commands_are_narrowed_only_where_backup_may_exist() {
     for (image, is_narrowed) in [
         ("redis:8.10.1", true),
