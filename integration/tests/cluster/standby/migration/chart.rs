@@ -8,7 +8,8 @@ use crate::bed::Bed;
 /// The chart `shop` with a subchart in the layout of Bitnami's, which generates the Secret.
 const INSTALL: &str = r#"
 mkdir -p shop/templates shop/charts/redis/templates
-echo '{ apiVersion: v2, name: shop, version: 1.0.0 }' > shop/Chart.yaml
+echo '{ apiVersion: v2, name: shop, version: 1.0.0,
+  dependencies: [{ name: redis, version: 20.0.0, condition: redis.enabled }] }' > shop/Chart.yaml
 echo '{ apiVersion: v1, kind: ConfigMap, metadata: { name: shop }, data: { version: "{{ .Release.Revision }}" } }' > shop/templates/app.yaml
 echo '{ apiVersion: v2, name: redis, version: 20.0.0 }' > shop/charts/redis/Chart.yaml
 sed 's/name: shop-auth/name: shop-redis/; s/\bshop\( \?}\)/shop-redis-master\1/' \
@@ -47,7 +48,16 @@ helm upgrade shop ./shop --wait
 [ "$(kubectl get pod pipeline-shop-redis-0 -o jsonpath='{.metadata.uid}')" = "$(cat pod)" ]
 "#;
 
-async fn exchange(namespace: &str, flags: &str) -> Result<()> {
+/// The old server is gone, and the Secret and the Service have outlived it.
+const EXTERNAL: &str = r#"
+helm get manifest shop-redis | grep 'kind: Pipeline'
+[ -z "$(kubectl get deployment shop-redis-master --ignore-not-found -o name)" ]
+helm uninstall shop
+kubectl get secret/shop-redis service/shop-redis-master
+"#;
+
+/// Installs the chart, moves its Redis by the guide's first step, and types `rest` of the guide's steps.
+async fn follow_guide(namespace: &str, flags: &str, rest: fn(&[String]) -> String) -> Result<()> {
     let bed = Bed::get().await?;
     let mut shop = Move::begin(&bed, namespace, "").await?;
     shop.typed(&format!("INSTALL_FLAGS={flags}{INSTALL}"))
@@ -61,20 +71,31 @@ async fn exchange(namespace: &str, flags: &str) -> Result<()> {
     let steps = scene::blocks("docs/from-a-subchart.md")?;
     let arguments = steps[0].trim_start_matches("kubectl pipeline migrate ");
     shop.migrate(arguments).await?;
-    shop.typed(BETWEEN).await?;
-    shop.typed(&steps[1..3].join("\n")).await?;
-    shop.typed(AFTER).await?;
+    shop.typed(&rest(&steps)).await?;
     shop.has_every_write("shop-redis").await?;
     shop.has_filled_keys("shop-redis", 1000).await?;
     shop.group.end().await
 }
 
+fn exchange(steps: &[String]) -> String {
+    [BETWEEN, &steps[1], &steps[2], AFTER].join("\n")
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_subchart_is_exchanged_for_ours_as_the_guide_says() -> Result<()> {
-    exchange("migration-helm", "").await
+    follow_guide("migration-helm", "", exchange).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_subchart_of_a_release_from_helm_3_is_exchanged() -> Result<()> {
-    exchange("migration-helm-3", "--server-side=false").await
+    follow_guide("migration-helm-3", "--server-side=false", exchange).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_redis_of_a_third_partys_chart_is_turned_off_as_the_guide_says() -> Result<()> {
+    follow_guide("migration-helm-external", "", |steps| {
+        let upgrade = steps[4].replace("CHART", "./shop");
+        ["ln -s $REPOSITORY/charts .", &steps[3], &upgrade, EXTERNAL].join("\n")
+    })
+    .await
 }
