@@ -33,6 +33,7 @@ mod helm;
 mod objects;
 mod plan;
 mod record;
+mod secrets;
 mod source;
 mod sync;
 mod undo;
@@ -68,7 +69,11 @@ pub(super) async fn run(cluster: &Cluster, arguments: &MigrateArguments) -> anyh
             "no move of service/{name} has begun; if you gave its group another name, pass that with --name"
         ),
         None => {
-            let plan = Box::pin(Plan::prepare(cluster, &service, group, arguments)).await;
+            let plan = Box::pin(async {
+                let plan = Plan::prepare(cluster, &service, group, arguments).await?;
+                objects::check(cluster, &plan).await.map(|()| plan)
+            });
+            let plan = plan.await;
             let plan = plan.map_err(|it| anyhow!("{}\nNothing was changed.", describe(it)))?;
             say(&plan.to_string())?;
             if arguments.dry_run {

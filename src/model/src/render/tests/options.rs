@@ -205,7 +205,7 @@ fn an_additional_service_has_its_own_ports() {
         let resolved = resolved(yaml(&format!(
             "{{tls: {{plaintext: Allowed}}, services: {{additional: [{{name: old, target: Master, {ports}}}]}}}}"
         )));
-        let service = crate::render::service::additional(&resolved).next();
+        let service = service::additional(&resolved).next();
         let rendered = service.unwrap().spec.unwrap().ports.unwrap();
         let rendered = rendered.iter().map(|it| (it.name.as_deref(), it.port));
         let expected = expected.iter().map(|(name, port)| (Some(*name), *port));

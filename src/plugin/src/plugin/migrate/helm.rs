@@ -16,7 +16,7 @@ use kube::{
 };
 use serde_json::Value;
 
-use super::{objects, record::Record};
+use super::{record::Record, secrets};
 use crate::{
     api::label,
     plugin::{cluster::Cluster, edit, import, promote::standby::Group},
@@ -64,7 +64,7 @@ pub(super) async fn release(
     record: &Record,
     group: &Group,
 ) -> anyhow::Result<()> {
-    let secrets = objects::secrets_of(group).into_iter();
+    let secrets = secrets::of(group).into_iter();
     rewrite(
         cluster,
         record,

@@ -1,12 +1,7 @@
 //! Creates the standby and its Secrets, and removes them again.
 
-use std::collections::BTreeSet;
-
-use anyhow::{Context as _, bail, ensure};
-use k8s_openapi::{
-    ByteString,
-    api::core::v1::{PersistentVolumeClaim, Secret},
-};
+use anyhow::{Context as _, bail};
+use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Secret};
 use kube::{
     Resource as _, ResourceExt as _,
     api::{DeleteParams, ListParams, ObjectMeta, PostParams},
@@ -14,29 +9,17 @@ use kube::{
 use serde_json::json;
 use tokio::time::{sleep, timeout};
 
-use super::{helm, plan::Plan, record::Record};
+use super::{helm, plan::Plan, record::Record, secrets};
 use crate::{
     api::{ShardedPipeline, label, shard},
     plugin::{
         cluster::Cluster,
         edit,
-        import::NewSecret,
         progress::{POLL, START_MAX},
         promote::standby::Group,
         say,
     },
 };
-
-/// The Secrets with the group's passwords and certificate.
-pub(super) fn secrets_of(group: &Group) -> BTreeSet<String> {
-    let spec = group.view().spec;
-    let mut names = BTreeSet::from_iter(spec.tls.and_then(|it| it.secret_name));
-    if let Some(auth) = spec.auth {
-        let users = auth.users.into_iter().map(|it| it.password_secret);
-        names.extend(users.chain(auth.secret).map(|it| it.name));
-    }
-    names
-}
 
 /// Has the API server check every write of [`create`].
 pub(super) async fn check(cluster: &Cluster, plan: &Plan) -> anyhow::Result<()> {
@@ -73,7 +56,10 @@ async fn write(cluster: &Cluster, plan: &Plan, dry_run: bool) -> anyhow::Result<
         ..edit::post_parameters()
     };
     for new in &plan.secrets {
-        let created = cluster.api().create(&parameters, &secret(new)).await;
+        let created = cluster
+            .api()
+            .create(&parameters, &secrets::object(new))
+            .await;
         created.with_context(|| format!("creating the Secret {}", new.name))?;
     }
     let mut group = plan.group.clone();
@@ -104,43 +90,6 @@ async fn write(cluster: &Cluster, plan: &Plan, dry_run: bool) -> anyhow::Result<
         }
     }
     Ok(group)
-}
-
-fn secret(new: &NewSecret) -> Secret {
-    let data = new
-        .data
-        .iter()
-        .map(|(key, it)| (key.clone(), ByteString(it.clone().into_bytes())));
-    Secret {
-        metadata: ObjectMeta {
-            name: Some(new.name.clone()),
-            ..ObjectMeta::default()
-        },
-        data: Some(data.collect()),
-        ..Secret::default()
-    }
-}
-
-/// Leaves out the Secrets that the user or an interrupted command has created.
-pub(super) async fn drop_existing(
-    cluster: &Cluster,
-    secrets: &mut Vec<NewSecret>,
-) -> anyhow::Result<()> {
-    for new in std::mem::take(secrets) {
-        let (api, name) = (cluster.api::<Secret>(), &new.name);
-        match api
-            .get_opt(name)
-            .await
-            .with_context(|| format!("reading the Secret {name}"))?
-        {
-            Some(it) => ensure!(
-                it.data == secret(&new).data,
-                "the Secret {name} exists with other content; choose another --name"
-            ),
-            None => secrets.push(new),
-        }
-    }
-    Ok(())
 }
 
 async fn claims(cluster: &Cluster, group: &Group) -> anyhow::Result<Vec<String>> {

@@ -7,7 +7,7 @@ use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Service;
 use kube::ResourceExt as _;
 
-use super::{helm, objects, record::Record, source};
+use super::{helm, record::Record, secrets, source};
 use crate::{
     api::{ServiceTarget, quantity, share},
     plugin::{
@@ -56,7 +56,7 @@ impl Plan {
             Some(group) => (own_standby(group, &survey)?, Vec::new(), Vec::new()),
             None => new_standby(&survey, arguments)?,
         };
-        objects::drop_existing(cluster, &mut secrets).await?;
+        secrets::drop_existing(cluster, &mut secrets).await?;
         // A restart would lift the fence for the clients that stay with the old pods.
         let stops_workloads =
             survey.announces_pods() || survey.routes.iter().any(|it| it.obstacle.is_some());
@@ -74,15 +74,13 @@ impl Plan {
         notes.extend(fork_warning(&survey));
         let losses = Box::pin(service::check(cluster, &group, &record.entries)).await?;
         notes.extend(losses);
-        let plan = Self {
+        Ok(Self {
             summary: survey.summary(),
             group,
             secrets,
             record,
             notes,
-        };
-        Box::pin(objects::check(cluster, &plan)).await?;
-        Ok(plan)
+        })
     }
 }
 

@@ -138,7 +138,7 @@ impl Record {
         let logins = self
             .created_secrets
             .iter()
-            .filter(|it| !super::objects::secrets_of(group).contains(*it));
+            .filter(|it| !super::secrets::of(group).contains(*it));
         let logins = logins
             .map(|it| format!(", and the Secret {it}"))
             .collect::<Vec<_>>()
