@@ -56,6 +56,9 @@ pub(super) struct Policy {
     pacing: Option<Pacing>,
     /// How long the last fork had run, if it was stopped. The next one will take longer.
     stopped_after: Duration,
+    /// The end of the delay during which a fork was stopped. A replica that lags applies its backlog of writes meanwhile,
+    /// which would otherwise stop each new fork too.
+    held_until: Duration,
 }
 
 impl Policy {
@@ -154,10 +157,13 @@ impl Policy {
             && pacing.fork == pid
         {
             self.stopped_after = pacing.pace.elapsed() * u32::from(fork.is_stopped);
+            if fork.is_stopped && !activity.is_catching_up {
+                self.held_until = pacing.delayed_until;
+            }
         }
         self.pacing.take_if(|it| !is_needed || it.fork != pid);
         if !is_needed {
-            return None;
+            return (now < self.held_until).then_some(self.held_until);
         }
         let sample = Sample {
             at: now,
@@ -185,7 +191,7 @@ impl Policy {
         if let Some(delay) = pacing.pace.delay(sample) {
             (pacing.delayed_until, pacing.used_at_delay) = (now + delay, usage.used);
         }
-        Some(pacing.delayed_until)
+        Some(pacing.delayed_until.max(self.held_until))
     }
 
     /// The time until the next sample: too short to use up the free memory, or what pacing has handed out of it.

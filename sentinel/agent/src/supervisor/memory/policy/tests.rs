@@ -189,6 +189,25 @@ fn writes_are_paced_only_while_work_takes_memory_near_the_limit() {
 }
 
 #[test]
+fn a_delay_outlasts_the_fork_that_was_stopped_during_it() {
+    for (last, is_held) in [(245, true), (230, false)] {
+        let mut policy = Policy::default();
+        let mut sample = |millisecond, used, fork| {
+            let now = Duration::from_millis(millisecond);
+            policy.decide(now, usage(used, 0), fork, 0);
+            policy.pace(now, usage(used, 0), Activity::default())
+        };
+        sample(0, 200, Some(7));
+        sample(10, 215, Some(7));
+        sample(60, 225, Some(7));
+        let end = sample(70, last, Some(7));
+        assert_eq!(sample(100, 200, None), end.filter(|_| is_held), "{last}");
+        assert_eq!(sample(200, 200, Some(8)) == end, is_held, "{last}");
+        assert_eq!(sample(1100, 200, None), None, "{last}");
+    }
+}
+
+#[test]
 fn a_replica_postpones_its_fork_while_memory_grows_despite_a_delay() {
     for (is_catching_up, last, expected) in [
         (true, 222, Some(StopFork)),
