@@ -108,11 +108,15 @@ async fn live(mut case: Case) -> Result<()> {
     group.end().await
 }
 
-/// The load outruns the backlog while the pod is away.
+/// With its PVC, the replica could resume from the backlog.
 async fn replace_replica(full: &Full<'_>) -> Result<()> {
     let (group, master) = (full.group, full.whole().await?.name);
     let earlier = group.info(&master, "sync_full").await?;
-    group.recreate(&full.replica(&master).await?).await?;
+    let replica = full.replica(&master).await?;
+    let (namespace, claim) = (&group.scene.namespace, format!("pvc/data-{replica}"));
+    let words = ["-n", namespace, "delete", &claim, "--wait=false"];
+    group.bed.kubectl(&words).await?;
+    group.recreate(&replica).await?;
     group.info_reaches(&master, "sync_full", earlier + 1).await
 }
 
