@@ -236,56 +236,57 @@ fn paced_forks(container: &Container) -> Result<()> {
     container.wait_for("the AOF", || Ok(info("aof_rewrite_in_progress")? == 0))?;
     let mut keys = 0_u64;
     while info("used_memory")?.saturating_sub(info("mem_not_counted_for_evict")?) < 176 << 20 {
-        ask(&[
-            "EVAL",
-            SCATTER,
-            "0",
-            &keys.to_string(),
-            "500",
-            "1",
-            "1000000",
-        ])?;
+        let first = keys.to_string();
+        ask(&["EVAL", SCATTER, "0", &first, "500", "1", "1000000"])?;
         keys += 500;
     }
     print(&format!("  {keys} keys: {}", container.memory()));
-    let (mut writer, mut step, keys) = (connect()?, 0_u64, keys.to_string());
-    for (fork, is_running) in [
-        ("BGSAVE", "rdb_bgsave_in_progress"),
-        ("BGREWRITEAOF", "aof_rewrite_in_progress"),
-    ] {
-        let start = Instant::now();
-        ask(&[fork])?;
-        while info(is_running)? == 1 {
-            ensure!(start.elapsed() < FORK_TIMEOUT, "{fork} does not end");
-            for _ in 0..5 {
-                // A full server may refuse the write.
-                writer.raw(&[
-                    "EVAL",
-                    SCATTER,
-                    "0",
-                    &step.to_string(),
-                    "100",
-                    "7919",
-                    &keys,
-                ])?;
-                step += 100;
-            }
-        }
-        print(&format!("  {fork}: {} s", start.elapsed().as_secs()));
-    }
+    let stops = || container.log().matches("ForkStopped").count();
+    // The guest's forks are several times slower than the agent assumes until it has seen one, so it may stop the first.
+    overwrite_during("BGSAVE", "rdb_bgsave_in_progress", keys)?;
+    let earlier = stops();
+    overwrite_during("BGSAVE", "rdb_bgsave_in_progress", keys)?;
+    overwrite_during("BGREWRITEAOF", "aof_rewrite_in_progress", keys)?;
     let (delayed, report) = (delayed_seconds()?, ask(&["INFO"])?);
-    print(&format!("  {step} writes, delayed for {delayed:.1} s"));
-    ensure!(ask(&["DBSIZE"])? == keys, "keys are missing");
+    print(&format!("  writes were delayed for {delayed:.1} s"));
+    ensure!(ask(&["DBSIZE"])? == keys.to_string(), "keys are missing");
+    ensure!(!container.log().contains(EXITED), "the server was killed");
     // A write pause can hang this server's clients, so the agent stops its forks instead.
     if report.lines().any(|it| it == "valkey_version:9.1.0") {
         ensure!(delayed <= 0.0, "the agent delayed writes");
-        ensure!(!container.log().contains(EXITED), "the server was killed");
         return Ok(());
     }
     ensure!(delayed > 0.0, "the agent delayed no write");
+    ensure!(stops() == earlier, "the agent stopped a later fork");
     let results = ["rdb_last_bgsave_status:ok", "aof_last_bgrewrite_status:ok"];
     ensure!(results.iter().all(|it| report.contains(it)), "{report}");
-    no_guard_acted(container)
+    Ok(())
+}
+
+/// Starts a `fork`, and overwrites all `keys` evenly for as long as the `INFO` field `is_running` is set.
+fn overwrite_during(fork: &str, is_running: &str, keys: u64) -> Result<()> {
+    let (mut writer, mut writes, keys) = (connect()?, 0_u64, keys.to_string());
+    let start = Instant::now();
+    ask(&[fork])?;
+    while info(is_running)? == 1 {
+        ensure!(start.elapsed() < FORK_TIMEOUT, "{fork} does not end");
+        for _ in 0..5 {
+            // A full server may refuse the write.
+            writer.raw(&[
+                "EVAL",
+                SCATTER,
+                "0",
+                &writes.to_string(),
+                "50",
+                "7919",
+                &keys,
+            ])?;
+            writes += 50;
+        }
+    }
+    let seconds = start.elapsed().as_secs();
+    print(&format!("  {fork}: {seconds} s, {writes} writes"));
+    Ok(())
 }
 
 /// A numeric field of the server's `INFO`.

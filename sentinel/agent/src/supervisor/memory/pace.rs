@@ -24,8 +24,18 @@ const ASSUMED_SPEED: f64 = 160.0 * MIB;
 const ASSUMED_START: f64 = 1.5;
 /// What the writes between two delays can use, in bytes. So much is kept free below the point at which work is stopped.
 const STEP_MAX: f64 = 6.0 * MIB;
-/// The lowest rate, in bytes per second. Work that stalls therefore reaches the limit, and is stopped there.
-const RATE_MIN: f64 = 2.0 * MIB;
+/// For how many seconds a report of progress counts. The server passes one on every one or two seconds.
+const REPORT_LIFE: f64 = 3.0;
+/// For work that reports progress. A fork on a slow disk or with little CPU therefore still ends.
+const ADVANCING: Caution = Caution {
+    overrun: 0.125,
+    rate_min: 0.25 * MIB,
+};
+/// For other work. A fork that stalls therefore reaches the limit soon, and is stopped there.
+const SILENT: Caution = Caution {
+    overrun: 0.5,
+    rate_min: 2.0 * MIB,
+};
 /// The longest first delay, in seconds. The guard notices a fork late, and the writes until then are not made up for.
 const DELAY_FIRST: f64 = 0.04;
 /// A delay beyond this many seconds is no longer than recent bursts of writes have needed on average.
@@ -34,6 +44,15 @@ const DELAY_SHORT: f64 = 0.08;
 const BURST_WEIGHT: f64 = 0.25;
 /// The longest delay, in seconds. It is below the default timeouts of client libraries.
 const DELAY_MAX: f64 = 1.0;
+
+/// How far the expected end of work is trusted.
+#[derive(Clone, Copy, Debug)]
+struct Caution {
+    /// Memory is kept back for the work to take longer than expected, by this share of the time that it has taken.
+    overrun: f64,
+    /// The lowest rate, in bytes per second.
+    rate_min: f64,
+}
 
 /// One measurement of the container. Sizes are in bytes.
 #[derive(Clone, Copy, Debug)]
@@ -56,6 +75,8 @@ pub(super) struct Pace {
     expected_end: f64,
     /// The first and the latest progress.
     progress: (f64, f64),
+    /// When the progress last grew.
+    advanced: Option<f64>,
     delayed_until: Option<f64>,
     /// The average delay that would have made up for recent bursts.
     average: Option<f64>,
@@ -74,6 +95,7 @@ impl Pace {
             sampled: began,
             expected_end: began + (ASSUMED_START + used / ASSUMED_SPEED).max(least.as_secs_f64()),
             progress: (first.progress, first.progress),
+            advanced: None,
             delayed_until: None,
             average: None,
         }
@@ -89,13 +111,14 @@ impl Pace {
         let (first, latest) = self.progress;
         let elapsed = now - self.began;
         if sample.progress > latest {
-            self.progress.1 = sample.progress;
+            (self.progress.1, self.advanced) = (sample.progress, Some(now));
             self.expected_end = now + elapsed * (1.0 - sample.progress) / (sample.progress - first);
         }
-        // Work can take longer than expected, so some memory is always kept back.
-        let horizon = (self.expected_end - now).max(0.0) + elapsed / 2.0;
+        let is_advancing = self.advanced.is_some_and(|it| now - it < REPORT_LIFE);
+        let caution = if is_advancing { ADVANCING } else { SILENT };
+        let horizon = (self.expected_end - now).max(0.0) + elapsed * caution.overrun;
         let left = (self.ceiling - self.line).max(0.0);
-        let rate = (left / horizon.max(DELAY_FIRST)).max(RATE_MIN);
+        let rate = (left / horizon.max(DELAY_FIRST)).max(caution.rate_min);
         self.line += rate * (now - self.sampled);
         self.sampled = now;
         if self.delayed_until.is_some_and(|it| now < it) || used <= self.line {

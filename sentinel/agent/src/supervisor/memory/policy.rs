@@ -54,8 +54,8 @@ pub(super) struct Policy {
     recent: VecDeque<(Duration, u64)>,
     fork: Option<Fork>,
     pacing: Option<Pacing>,
-    /// How long the last fork had run, if it was stopped. The next one will take longer.
-    stopped_after: Duration,
+    /// How long the next fork is expected to take: as long as the last one ran, or twice as long if that was stopped.
+    fork_length: Duration,
     /// The end of the delay during which a fork was stopped. A replica that lags applies its backlog of writes meanwhile,
     /// which would otherwise stop each new fork too.
     held_until: Duration,
@@ -156,7 +156,7 @@ impl Policy {
         if let Some((fork, pacing)) = fork.zip(self.pacing.as_ref())
             && pacing.fork == pid
         {
-            self.stopped_after = pacing.pace.elapsed() * u32::from(fork.is_stopped);
+            self.fork_length = pacing.pace.elapsed() * (1 + u32::from(fork.is_stopped));
             if fork.is_stopped && !activity.is_catching_up {
                 self.held_until = pacing.delayed_until;
             }
@@ -180,7 +180,7 @@ impl Policy {
                 fork: pid,
                 pace: Pace::new(
                     Sample { used, ..sample },
-                    2 * self.stopped_after,
+                    self.fork_length,
                     stop,
                     usage.limit,
                 ),

@@ -15,11 +15,17 @@ struct Outcome {
 
 /// A fork that takes `length` milliseconds in a container that uses `base` MiB. Writes copy `demand` KiB a millisecond.
 fn fork(base: u64, length: u32, demand: u64) -> Outcome {
+    stalling_fork(base, length, demand, length)
+}
+
+/// The same, but the fork reports no more progress after `stall` milliseconds.
+fn stalling_fork(base: u64, length: u32, demand: u64, stall: u32) -> Outcome {
+    let reported = |millisecond: u32| (millisecond.min(stall) / 1000).saturating_sub(1) * 1000;
     let sample = |millisecond: u32, used| Sample {
         at: Duration::from_millis(millisecond.into()),
         used,
-        // A fork reports once a second.
-        progress: f64::from(millisecond / 1000 * 1000) / f64::from(length),
+        // A fork reports once a second, and the server reads that up to a second later.
+        progress: f64::from(reported(millisecond)) / f64::from(length),
     };
     let (mut used, mut outcome, mut resumes) = (base << 20, Outcome::default(), Duration::ZERO);
     let mut pace = Pace::new(sample(0, used), Duration::ZERO, STOP, LIMIT);
@@ -48,6 +54,22 @@ fn a_fork_of_a_full_server_ends_below_the_limit_at_any_write_rate() {
             let outcome = fork(420, length, demand);
             assert_eq!(outcome.stopped, None, "{length} ms, {demand} KiB/ms");
         }
+    }
+}
+
+#[test]
+fn a_slow_fork_ends_as_long_as_it_advances() {
+    for demand in [40, 400] {
+        let outcome = fork(420, 60_000, demand);
+        assert_eq!(outcome.stopped, None, "{demand} KiB/ms");
+    }
+}
+
+#[test]
+fn a_fork_ends_although_it_takes_seconds_to_sync_its_file() {
+    for demand in [40, 400] {
+        let outcome = stalling_fork(420, 15_000, demand, 10_000);
+        assert_eq!(outcome.stopped, None, "{demand} KiB/ms");
     }
 }
 
@@ -86,8 +108,8 @@ fn a_server_with_room_or_few_writes_is_not_delayed() {
 
 #[test]
 fn a_stalled_fork_reaches_the_limit_and_no_delay_exceeds_a_second() {
-    for demand in [40, 4000] {
-        let outcome = fork(420, u32::MAX, demand);
+    for (demand, stall) in [(40, 0), (4000, 0), (40, 5000)] {
+        let outcome = stalling_fork(420, 600_000, demand, stall);
         assert!(outcome.stopped.is_some_and(|it| it < 80_000), "{outcome:?}");
         assert!(outcome.longest <= Duration::from_secs(1), "{outcome:?}");
     }

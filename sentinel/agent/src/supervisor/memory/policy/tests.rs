@@ -189,6 +189,34 @@ fn writes_are_paced_only_while_work_takes_memory_near_the_limit() {
 }
 
 #[test]
+fn a_fork_is_paced_for_the_length_of_the_last_one() {
+    // The MiB at which the last fork ended after so many seconds, and whether the next one is delayed at these MiB.
+    for (last, seconds, used, is_delayed) in [
+        (210, 1, 212, false),
+        (210, 7, 212, true),
+        (210, 4, 211, false),
+        (245, 4, 211, true),
+    ] {
+        let mut policy = Policy::default();
+        let mut sample = |millisecond, used, fork| {
+            let now = Duration::from_millis(millisecond);
+            policy.decide(now, usage(used, 0), fork, 0);
+            policy.pace(now, usage(used, 0), Activity::default()) > Some(now)
+        };
+        sample(0, 200, Some(7));
+        sample(seconds * 1000, 200, Some(7));
+        sample(seconds * 1000 + 1, last, Some(7));
+        sample(60_000, 200, None);
+        sample(61_000, 200, Some(8));
+        assert_eq!(
+            sample(61_700, used, Some(8)),
+            is_delayed,
+            "{last} {seconds}"
+        );
+    }
+}
+
+#[test]
 fn a_delay_outlasts_the_fork_that_was_stopped_during_it() {
     for (last, is_held) in [(245, true), (230, false)] {
         let mut policy = Policy::default();
