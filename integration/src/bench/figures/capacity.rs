@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use anyhow::{Context as _, Result, ensure};
-use serde_json::json;
+use serde_json::{Value, json};
 use tokio::{
     process::Command,
     time::{Instant, sleep},
@@ -39,6 +39,21 @@ enum Kind {
     Plain,
 }
 
+impl Kind {
+    /// The spec of a group of `pods` data pods.
+    fn spec(self, pods: usize, mebibytes: u64) -> Value {
+        let mut data = json!({ "replicas": pods, "resources": resources(mebibytes), "customConfig": ["save \"\""] });
+        if self == Self::HalfShare {
+            data["memory"] = json!({ "maxMemoryPercent": 50 });
+        }
+        json!({ "pipeline": data, "duke": { "replicas": 1 } })
+    }
+}
+
+fn resources(mebibytes: u64) -> Value {
+    json!({ "limits": { "memory": format!("{mebibytes}Mi") } })
+}
+
 struct Sample {
     data_percent: u64,
     /// Absent after an OOM kill.
@@ -66,7 +81,6 @@ struct Deployment<'a> {
 
 impl<'a> Deployment<'a> {
     async fn start(cluster: &'a Cluster, kind: Kind, mebibytes: u64) -> Result<Self> {
-        let resources = json!({ "limits": { "memory": format!("{mebibytes}Mi") } });
         let (scene, master) = if kind == Kind::Plain {
             let script = format!(
                 "exec redis-server --dir /data --save '' --protected-mode no --repl-diskless-sync-delay 0 --maxmemory {}mb",
@@ -74,17 +88,12 @@ impl<'a> Deployment<'a> {
             );
             let mut set = stock::stateful_set(WORKLOAD, ("redis", 6379), &script);
             set["spec"]["replicas"] = json!(2);
-            set["spec"]["template"]["spec"]["containers"][0]["resources"] = resources;
+            set["spec"]["template"]["spec"]["containers"][0]["resources"] = resources(mebibytes);
             let scene = Scene::open(cluster, "capacity").await?;
             scene.apply(&set.to_string()).await?;
             (scene, PODS[0].to_owned())
         } else {
-            let mut pods =
-                json!({ "replicas": 2, "resources": resources, "customConfig": ["save \"\""] });
-            if kind == Kind::HalfShare {
-                pods["memory"] = json!({ "maxMemoryPercent": 50 });
-            }
-            let spec = json!({ "pipeline": pods, "duke": { "replicas": 1 } });
+            let spec = kind.spec(2, mebibytes);
             let scene = Group::create(cluster, "capacity", spec).await?.scene;
             let master = scene.settled(NAME, 2, PATIENCE).await?.name;
             (scene, master)
@@ -180,14 +189,17 @@ impl<'a> Deployment<'a> {
         rate(&load.stop().await?)
     }
 
-    /// The write gap of a Sentinel client when the master is killed, in milliseconds.
-    async fn fail_over(&self, keys: &str) -> Result<Option<u64>> {
+    /// The write gap of a Sentinel client when the master of three pods is killed, in milliseconds. With two pods the
+    /// failover would wait for a fork, which saves the last copy.
+    async fn fail_over(&self, keys: &str, mebibytes: u64) -> Result<Option<u64>> {
         if self.kind == Kind::Plain {
             return Ok(None);
         }
+        let spec = self.kind.spec(3, mebibytes);
+        self.scene.pipeline(NAME, spec).await?;
         // A full store is not Ready.
         patiently("the group is whole", PATIENCE, async || {
-            self.scene.whole(NAME, 2).await
+            self.scene.whole(NAME, 3).await
         })
         .await?;
         let dukes = format!(
@@ -201,6 +213,15 @@ impl<'a> Deployment<'a> {
         self.cluster
             .kill_server(&self.scene.namespace, &self.master.name)
             .await?;
+        patiently("another pod is master", PATIENCE, async || {
+            let master = self.scene.view(NAME).await?.master;
+            ensure!(
+                !master.is_empty() && master != self.master.name,
+                "the master is {master:?}"
+            );
+            Ok(())
+        })
+        .await?;
         sleep(QUIET).await;
         Ok(Some(load.stop().await?.gap.as_millis().try_into()?))
     }
@@ -224,7 +245,7 @@ impl<'a> Deployment<'a> {
                 slowest_ms: report.longest_pause.as_millis().try_into()?,
                 writes_per_second: rate(&report)?,
                 most_per_second: Box::pin(self.flood(keys.trim())).await?,
-                failover_ms: Box::pin(self.fail_over(keys.trim())).await?,
+                failover_ms: Box::pin(self.fail_over(keys.trim(), mebibytes)).await?,
             })
         } else {
             drop(load);
