@@ -49,6 +49,13 @@ impl Info<'_> {
         self.number("mem_clients_slaves")
     }
 
+    /// The share of its keys that the fork has written. Its first report, after one key, says nothing about its speed.
+    fn fork_progress(self) -> f64 {
+        let percent = field(self.0, "current_fork_perc").and_then(|it| it.parse().ok());
+        let has_begun = self.number("current_save_keys_processed") > 1;
+        percent.filter(|_| has_begun).unwrap_or(0.0) / 100.0
+    }
+
     /// Whether the master buffers writes for a replica in a full sync. That lasts until the replica has caught up.
     fn is_syncing(self, was_syncing: bool) -> bool {
         let replicas = || self.0.lines().filter(|it| it.contains(",state="));
@@ -105,11 +112,10 @@ impl Relief {
                 synced = Some(Instant::now());
             }
             let is_replica = field(info.0, "role") != Some("master");
-            let percent = field(info.0, "current_fork_perc").and_then(|it| it.parse().ok());
             memory.set_activity(Activity {
                 needs_pacing: is_syncing || is_fragmented,
                 is_catching_up: is_replica && synced.is_some_and(|it| it.elapsed() < CATCH_UP),
-                fork_progress: percent.unwrap_or(0.0) / 100.0,
+                fork_progress: info.fork_progress(),
             });
             if reading.is_exhausted && info.replica_buffers() > reading.limit / 64 {
                 self.disconnect_replica(reading.limit / 64).await;
@@ -219,6 +225,14 @@ mod tests {
             );
             let found = [false, true].map(|was| Info(&text).is_syncing(was));
             assert_eq!(found, [begins, continues], "{other}");
+        }
+    }
+
+    #[test]
+    fn the_first_key_of_a_fork_is_no_progress() {
+        for (keys, expected) in [(1, false), (1025, true)] {
+            let text = format!("current_fork_perc:10.00\r\ncurrent_save_keys_processed:{keys}\r\n");
+            assert_eq!(Info(&text).fork_progress() > 0.0, expected, "{keys}");
         }
     }
 

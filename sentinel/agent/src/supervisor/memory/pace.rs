@@ -24,7 +24,9 @@ const ASSUMED_SPEED: f64 = 160.0 * MIB;
 const ASSUMED_START: f64 = 1.5;
 /// What the writes between two delays can use, in bytes. So much is kept free below the point at which work is stopped.
 const STEP_MAX: f64 = 6.0 * MIB;
-/// For how many seconds a report of progress counts. The server passes one on every one or two seconds.
+/// The seconds between two reports of progress. Over a shorter time they say nothing about the speed of work.
+const REPORT_PERIOD: f64 = 1.0;
+/// For how many seconds a report counts. The server can pass one on a period late.
 const REPORT_LIFE: f64 = 3.0;
 /// For work that reports progress. A fork on a slow disk or with little CPU therefore still ends.
 const ADVANCING: Caution = Caution {
@@ -73,6 +75,8 @@ pub(super) struct Pace {
     began: f64,
     sampled: f64,
     expected_end: f64,
+    /// No report moves the expected end before this. Progress counts keys, and one large key can take most of the time.
+    earliest_end: f64,
     /// The first and the latest progress.
     progress: (f64, f64),
     /// When the progress last grew.
@@ -93,7 +97,8 @@ impl Pace {
             line,
             began,
             sampled: began,
-            expected_end: began + (ASSUMED_START + used / ASSUMED_SPEED).max(least.as_secs_f64()),
+            expected_end: began + ASSUMED_START + used / ASSUMED_SPEED,
+            earliest_end: began + least.as_secs_f64(),
             progress: (first.progress, first.progress),
             advanced: None,
             delayed_until: None,
@@ -110,13 +115,14 @@ impl Pace {
         }
         let (first, latest) = self.progress;
         let elapsed = now - self.began;
-        if sample.progress > latest {
+        if sample.progress > latest && elapsed >= REPORT_PERIOD {
             (self.progress.1, self.advanced) = (sample.progress, Some(now));
             self.expected_end = now + elapsed * (1.0 - sample.progress) / (sample.progress - first);
         }
         let is_advancing = self.advanced.is_some_and(|it| now - it < REPORT_LIFE);
         let caution = if is_advancing { ADVANCING } else { SILENT };
-        let horizon = (self.expected_end - now).max(0.0) + elapsed * caution.overrun;
+        let end = self.expected_end.max(self.earliest_end);
+        let horizon = (end - now).max(0.0) + elapsed * caution.overrun;
         let left = (self.ceiling - self.line).max(0.0);
         let rate = (left / horizon.max(DELAY_FIRST)).max(caution.rate_min);
         self.line += rate * (now - self.sampled);

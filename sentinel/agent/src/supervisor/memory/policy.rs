@@ -153,14 +153,6 @@ impl Policy {
         let fork = self.fork.as_ref();
         let pid = fork.map(|it| it.pid);
         let is_needed = is_near(usage) && (fork.is_some() || activity.needs_pacing);
-        if let Some((fork, pacing)) = fork.zip(self.pacing.as_ref())
-            && pacing.fork == pid
-        {
-            self.fork_length = pacing.pace.elapsed() * (1 + u32::from(fork.is_stopped));
-            if fork.is_stopped && !activity.is_catching_up {
-                self.held_until = pacing.delayed_until;
-            }
-        }
         self.pacing.take_if(|it| !is_needed || it.fork != pid);
         if !is_needed {
             return (now < self.held_until).then_some(self.held_until);
@@ -171,25 +163,32 @@ impl Policy {
             progress: fork.map_or(0.0, |_| activity.fork_progress),
         };
         let pacing = self.pacing.get_or_insert_with(|| {
-            let used = fork.map_or(usage.used, |it| it.baseline);
-            let stop = fork.map_or_else(
-                || exhausted(usage.limit),
-                |_| fork_threshold(used, usage.limit),
+            let limit = usage.limit;
+            let (used, least, stop) = fork.map_or_else(
+                || (usage.used, Duration::ZERO, exhausted(limit)),
+                |it| {
+                    (
+                        it.baseline,
+                        self.fork_length,
+                        fork_threshold(it.baseline, limit),
+                    )
+                },
             );
             Pacing {
                 fork: pid,
-                pace: Pace::new(
-                    Sample { used, ..sample },
-                    self.fork_length,
-                    stop,
-                    usage.limit,
-                ),
+                pace: Pace::new(Sample { used, ..sample }, least, stop, limit),
                 delayed_until: Duration::ZERO,
                 used_at_delay: used,
             }
         });
         if let Some(delay) = pacing.pace.delay(sample) {
             (pacing.delayed_until, pacing.used_at_delay) = (now + delay, usage.used);
+        }
+        if let Some(fork) = fork {
+            self.fork_length = pacing.pace.elapsed() * (1 + u32::from(fork.is_stopped));
+            if fork.is_stopped && !activity.is_catching_up {
+                self.held_until = pacing.delayed_until;
+            }
         }
         Some(pacing.delayed_until.max(self.held_until))
     }

@@ -116,6 +116,22 @@ fn a_stalled_fork_reaches_the_limit_and_no_delay_exceeds_a_second() {
 }
 
 #[test]
+fn no_report_hands_out_the_memory_of_a_fork_that_is_known_to_be_slow_or_was_just_noticed() {
+    for (least, millisecond) in [(30, 1500), (0, 20)] {
+        let sample = |millisecond, progress| Sample {
+            at: Duration::from_millis(millisecond),
+            used: 420 << 20,
+            progress,
+        };
+        let mut pace = Pace::new(sample(0, 0.0), Duration::from_secs(least), STOP, LIMIT);
+        pace.delay(sample(millisecond, 0.9));
+        pace.delay(sample(millisecond + 200, 0.9));
+        let allowance = pace.allowance(420 << 20) >> 20;
+        assert!(allowance < 20, "{allowance} of 60 MiB with {least} s");
+    }
+}
+
+#[test]
 fn a_container_that_is_full_already_still_takes_writes() {
     let sample = |second, used| Sample {
         at: Duration::from_secs(second),
