@@ -24,13 +24,11 @@ const ASSUMED_SPEED: f64 = 160.0 * MIB;
 const ASSUMED_START: f64 = 1.5;
 /// What the writes between two delays can use, in bytes. So much is kept free below the point at which work is stopped.
 const STEP_MAX: f64 = 6.0 * MIB;
-/// The seconds between two reports of progress. Over a shorter time they say nothing about the speed of work.
-const REPORT_PERIOD: f64 = 1.0;
-/// For how many seconds a report counts. The server can pass one on a period late.
+/// For how many seconds a report of progress counts.
 const REPORT_LIFE: f64 = 3.0;
 /// For work that reports progress. A fork on a slow disk or with little CPU therefore still ends.
 const ADVANCING: Caution = Caution {
-    overrun: 0.125,
+    overrun: 0.25,
     rate_min: 0.25 * MIB,
 };
 /// For other work. A fork that stalls therefore reaches the limit soon, and is stopped there.
@@ -115,9 +113,11 @@ impl Pace {
         }
         let (first, latest) = self.progress;
         let elapsed = now - self.began;
-        if sample.progress > latest && elapsed >= REPORT_PERIOD {
+        // A fork reports at each full second, and the server reads that up to a second later.
+        let reported = elapsed.floor();
+        if sample.progress > latest && reported > 0.0 {
             (self.progress.1, self.advanced) = (sample.progress, Some(now));
-            self.expected_end = now + elapsed * (1.0 - sample.progress) / (sample.progress - first);
+            self.expected_end = self.began + reported * (1.0 - first) / (sample.progress - first);
         }
         let is_advancing = self.advanced.is_some_and(|it| now - it < REPORT_LIFE);
         let caution = if is_advancing { ADVANCING } else { SILENT };

@@ -20,7 +20,7 @@ fn fork(base: u64, length: u32, demand: u64) -> Outcome {
 
 /// The same, but the fork reports no more progress after `stall` milliseconds.
 fn stalling_fork(base: u64, length: u32, demand: u64, stall: u32) -> Outcome {
-    let reported = |millisecond: u32| (millisecond.min(stall) / 1000).saturating_sub(1) * 1000;
+    let reported = |millisecond: u32| millisecond.min(stall).saturating_sub(900) / 1000 * 1000;
     let sample = |millisecond: u32, used| Sample {
         at: Duration::from_millis(millisecond.into()),
         used,
@@ -71,6 +71,12 @@ fn a_fork_ends_although_it_takes_seconds_to_sync_its_file() {
         let outcome = stalling_fork(420, 15_000, demand, 10_000);
         assert_eq!(outcome.stopped, None, "{demand} KiB/ms");
     }
+}
+
+#[test]
+fn a_late_report_does_not_lengthen_the_delays() {
+    let outcome = fork(420, 4000, 600);
+    assert!(outcome.longest <= Duration::from_millis(100), "{outcome:?}");
 }
 
 #[test]
