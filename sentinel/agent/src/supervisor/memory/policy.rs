@@ -19,6 +19,9 @@ const WINDOW: Duration = Duration::from_millis(200);
 const KILL_MARGIN_MIN: u64 = 2 * MIB;
 const KILL_MARGIN_MAX: u64 = 32 * MIB;
 const FORK_MARGIN_MIN: u64 = 16 * MIB;
+/// For how long writes wait after a fork is stopped. The time doubles with each stop in a row.
+const HOLD_MIN: Duration = Duration::from_millis(64);
+const HOLD_MAX: Duration = Duration::from_secs(1);
 /// Two replicas in a full sync can fill this much.
 const SOCKETS_MIN: u64 = 8 * MIB;
 
@@ -56,8 +59,9 @@ pub(super) struct Policy {
     pacing: Option<Pacing>,
     /// How long the next fork is expected to take: as long as the last one ran, or twice as long if that was stopped.
     fork_length: Duration,
-    /// The end of the delay during which a fork was stopped. A replica that lags applies its backlog of writes meanwhile,
-    /// which would otherwise stop each new fork too.
+    /// The length and the end of the delay after the last stop of a fork. A replica that lags applies its pending writes
+    /// meanwhile, which no delay slows and which would stop each new fork too.
+    hold: Duration,
     held_until: Duration,
 }
 
@@ -104,7 +108,14 @@ impl Policy {
         // What the present growth would add while the scheduler keeps the guard waiting.
         let overshoot = (usage.used.saturating_sub(oldest) / 8).min(kill_margin_max(usage.limit));
 
-        self.fork.take_if(|it| Some(it.pid) != fork);
+        if let Some(ended) = self.fork.take_if(|it| Some(it.pid) != fork) {
+            self.hold = if ended.is_stopped {
+                (2 * self.hold).clamp(HOLD_MIN, HOLD_MAX)
+            } else {
+                Duration::ZERO
+            };
+            self.held_until = now + self.hold;
+        }
         if let Some(pid) = fork {
             let fork = self.fork.get_or_insert_with(|| Fork {
                 pid,
@@ -186,9 +197,6 @@ impl Policy {
         }
         if let Some(fork) = fork {
             self.fork_length = pacing.pace.elapsed() * (1 + u32::from(fork.is_stopped));
-            if fork.is_stopped && !activity.is_catching_up {
-                self.held_until = pacing.delayed_until;
-            }
         }
         Some(pacing.delayed_until.max(self.held_until))
     }

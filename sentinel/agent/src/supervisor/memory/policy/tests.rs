@@ -217,22 +217,18 @@ fn a_fork_is_paced_for_the_length_of_the_last_one() {
 }
 
 #[test]
-fn a_delay_outlasts_the_fork_that_was_stopped_during_it() {
-    for (last, is_held) in [(245, true), (230, false)] {
-        let mut policy = Policy::default();
-        let mut sample = |millisecond, used, fork| {
-            let now = Duration::from_millis(millisecond);
+fn writes_wait_longer_after_each_stopped_fork_in_a_row() {
+    let (mut policy, mut now) = (Policy::default(), Duration::ZERO);
+    let holds = [245, 245, 245, 245, 245, 245, 210, 245].map(|peak| {
+        let mut delayed_until = None;
+        for (used, fork) in [(200, Some(7)), (peak, Some(7)), (200, None)] {
+            now += Duration::from_secs(2);
             policy.decide(now, usage(used, 0), fork, 0);
-            policy.pace(now, usage(used, 0), Activity::default())
-        };
-        sample(0, 200, Some(7));
-        sample(10, 215, Some(7));
-        sample(60, 225, Some(7));
-        let end = sample(70, last, Some(7));
-        assert_eq!(sample(100, 200, None), end.filter(|_| is_held), "{last}");
-        assert_eq!(sample(200, 200, Some(8)) == end, is_held, "{last}");
-        assert_eq!(sample(1100, 200, None), None, "{last}");
-    }
+            delayed_until = policy.pace(now, usage(used, 0), Activity::default());
+        }
+        delayed_until.map_or(0, |it| it.saturating_sub(now).as_millis())
+    });
+    assert_eq!(holds, [64, 128, 256, 512, 1000, 1000, 0, 64]);
 }
 
 #[test]
