@@ -29,6 +29,8 @@ const PART_BYTES_MIN: usize = 8 << 20;
 const PARTS_PLANNED: u64 = 5000;
 const UPLOADING_BYTES_MAX: usize = 32 << 20;
 const RECENT_MAX: usize = 10;
+/// How often a broken transfer is repeated at once. An agent that stops a fork delays writes briefly, so that the next can end.
+const TRANSFER_RETRIES: u32 = 6;
 
 pub(crate) async fn run(config: &Config, stop: &CancellationToken) -> Result<Completed, Failure> {
     let claimant = Claimant {
@@ -44,22 +46,27 @@ pub(crate) async fn run(config: &Config, stop: &CancellationToken) -> Result<Com
     let known = unless_stopped(stop, Manifests::read(store)).await;
     let known = known.unwrap_or_default();
     let earlier = unless_stopped(stop, last_sample(store, &known)).await?;
-    let (snapshot, slots) = unless_stopped(stop, shard::snapshot(config)).await?;
-    let id = manifest::new_id(snapshot.time);
-    info!(id, position = %snapshot.position, "uploading the snapshot");
-    let backup = match take(config, &destination, &id, snapshot, slots, earlier, stop).await {
-        Ok(backup) => backup,
-        Err(failure) => {
-            if let Err(failure) = manifest::delete(store, &id).await {
-                warn!(
-                    id,
-                    "a later backup will remove this incomplete one: {}", failure.message
-                );
-            }
+    let mut retries = 0..TRANSFER_RETRIES;
+    let backup = loop {
+        let (snapshot, slots) = unless_stopped(stop, shard::snapshot(config)).await?;
+        let (id, earlier) = (manifest::new_id(snapshot.time), earlier.as_ref());
+        info!(id, position = %snapshot.position, "uploading the snapshot");
+        let failure = match take(config, &destination, &id, snapshot, slots, earlier, stop).await {
+            Ok(backup) => break backup,
+            Err(failure) => failure,
+        };
+        if let Err(failure) = manifest::delete(store, &id).await {
+            warn!(
+                id,
+                "a later backup will remove this incomplete one: {}", failure.message
+            );
+        }
+        if failure.cause != Cause::ServerUnavailable || retries.next().is_none() {
             return Err(failure);
         }
+        warn!("requesting another snapshot: {}", failure.message);
     };
-    info!(id, "the backup is complete");
+    info!(id = backup.id, "the backup is complete");
     let prune = async {
         let requests = requests(&destination.config, config).await?;
         prune::run(store, &known, &backup, config.keep_days, &requests).await
@@ -141,7 +148,7 @@ async fn take(
     id: &str,
     mut snapshot: Snapshot,
     slots: Option<String>,
-    earlier: Option<(String, Sample)>,
+    earlier: Option<&(String, Sample)>,
     stop: &CancellationToken,
 ) -> Result<Backup, Failure> {
     let (store, key) = (&destination.store, manifest::dump_key(id));
@@ -158,15 +165,15 @@ async fn take(
         Some(version) => ("valkey", version),
         None => ("redis", info.get("redis_version").unwrap_or_default()),
     };
-    let (chunks, walker) = walker::spawn(Sampler::after(earlier.as_ref().map(|(_, it)| it)));
+    let (chunks, walker) = walker::spawn(Sampler::after(earlier.map(|(_, it)| it)));
     let verify = verify::run(store, &key, bytes, &crc64, family, chunks);
     let verified = unless_stopped(stop, verify).await?;
     let mut comparison = None;
     if let Ok(Ok(sampler)) = walker.await {
         let slots = slots.as_deref().and_then(|it| SlotSet::parse(it).ok());
         comparison = earlier.map(|(sha256, sample)| Comparison {
-            sha256,
-            lost_keys: sampler.lost_keys(&sample, time, slots.as_ref()),
+            sha256: sha256.clone(),
+            lost_keys: sampler.lost_keys(sample, time, slots.as_ref()),
         });
         let key = manifest::sample_key(id);
         store.create_json(&key, &sampler.finish()).await?;

@@ -91,7 +91,7 @@ fn a_full_store_or_a_failed_check_adds_and_prunes_nothing() {
 }
 
 #[test]
-fn an_interrupted_job_or_a_dead_replica_adds_and_prunes_nothing() {
+fn an_interrupted_job_or_a_transfer_that_keeps_breaking_adds_and_prunes_nothing() {
     let (bed, backups) = with_expired_backups();
     bed.replica.run("CONFIG SET rdb-key-save-delay 50000");
     let uploading = || {
@@ -103,10 +103,28 @@ fn an_interrupted_job_or_a_dead_replica_adds_and_prunes_nothing() {
     let mut job = uploading();
     job.0.signal("TERM");
     assert_eq!(job.finish().unwrap_err().cause, Cause::Interrupted);
-    let mut job = uploading();
-    bed.replica.process.signal("TERM");
+    let mut job = bed.start_backup();
+    for count in 1..=7 {
+        until("another upload has begun", || {
+            job.0.log().matches("uploading").count() == count
+        });
+        bed.replica.run("CLIENT KILL TYPE replica");
+    }
     assert_eq!(job.finish().unwrap_err().cause, Cause::ServerUnavailable);
     assert_eq!(bed.catalogue().backups, backups);
+}
+
+#[test]
+fn a_backup_continues_with_the_master_when_its_replica_dies() {
+    let bed = Bed::new("rdbcompression no");
+    bed.replica.run("DEBUG POPULATE 1000 large 1000");
+    bed.replica.run("CONFIG SET rdb-key-save-delay 50000");
+    let mut job = bed.start_backup();
+    until("the upload has begun", || job.0.log().contains("uploading"));
+    bed.replica.process.signal("TERM");
+    assert!(job.finish().unwrap().backup.from_master);
+    assert_eq!(fs::read_dir(bed.object("base")).unwrap().count(), 1);
+    bed.assert_restores_latest();
 }
 
 #[test]

@@ -23,7 +23,9 @@ fn a_backup_succeeds_once_the_url_is_corrected() {
 
 #[test]
 fn another_backup_succeeds_after_an_interruption() {
-    let bed = Bed::new("rdbcompression no");
+    let mut bed = Bed::new("rdbcompression no");
+    // The mover would otherwise continue with the master.
+    bed.config.master = None;
     // The server sends nothing until its buffer is full.
     bed.replica.run("DEBUG POPULATE 1000 large 1000");
     bed.replica.run("CONFIG SET rdb-key-save-delay 50000");
