@@ -108,13 +108,20 @@ async fn live(mut case: Case) -> Result<()> {
     group.end().await
 }
 
-/// With its PVC, the replica could resume from the backlog.
+/// With its PVC, the replica could resume from the backlog. A cache has none.
 async fn replace_replica(full: &Full<'_>) -> Result<()> {
     let (group, master) = (full.group, full.whole().await?.name);
     let earlier = group.info(&master, "sync_full").await?;
     let replica = full.replica(&master).await?;
     let (namespace, claim) = (&group.scene.namespace, format!("pvc/data-{replica}"));
-    let words = ["-n", namespace, "delete", &claim, "--wait=false"];
+    let words = [
+        "-n",
+        namespace,
+        "delete",
+        &claim,
+        "--wait=false",
+        "--ignore-not-found",
+    ];
     group.bed.kubectl(&words).await?;
     group.recreate(&replica).await?;
     group.info_reaches(&master, "sync_full", earlier + 1).await
