@@ -297,7 +297,7 @@ impl Supervisor {
     ) -> io::Result<Child> {
         let (program, arguments) = self.command.split_first().ok_or(io::ErrorKind::NotFound)?;
         let mut command = Command::new(program);
-        command.args(arguments);
+        command.args(arguments).envs(memory::allocator_settings());
         let _gate = self.gate.lock().await;
         self.remove_leftovers().await;
         command.args(options.await?);

@@ -11,7 +11,7 @@ use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
-use std::{io, thread};
+use std::{env, io, thread};
 
 use rustix::process::Signal;
 use tokio::sync::watch;
@@ -25,6 +25,16 @@ use crate::status::{Kind, Status};
 
 /// How often a container without a limit is checked for one. An in-place resize can add it.
 const UNLIMITED_PERIOD: Duration = Duration::from_secs(2);
+
+/// The environment that has jemalloc split a large free block for small allocations, unless the container has its own.
+///
+/// By default it takes new pages instead, and returns the block only within ten seconds. A server that drops its data for a
+/// full sync would then hold up to two copies. The jemalloc that Redis and Valkey bundle reads the first name.
+pub(super) fn allocator_settings() -> impl Iterator<Item = (&'static str, &'static str)> {
+    let names = ["JE_MALLOC_CONF", "MALLOC_CONF"].into_iter();
+    let unset = names.filter(|it| env::var_os(it).is_none());
+    unset.map(|name| (name, "lg_extent_max_active_fit:63"))
+}
 
 /// What the guard has measured and decided, for the tasks that send commands to the server.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]

@@ -212,6 +212,17 @@ fn a_fork_is_stopped_near_the_memory_limit_and_writes_continue() {
     }
 }
 
+#[test]
+fn the_allocator_reuses_the_memory_of_a_dropped_dataset() {
+    let agent = limited("allocator");
+    let reply = agent.ask(&["MEMORY", "MALLOC-STATS"]).unwrap();
+    let report = String::from_utf8_lossy(reply.as_text().unwrap());
+    assert!(
+        report.contains("opt.lg_extent_max_active_fit: 63"),
+        "{report}"
+    );
+}
+
 /// Replaces the statistics of a cgroup v2 with memory of this `kind`.
 fn charge(name: &str, kind: &str, mib: u64) {
     let root = folder(name);
