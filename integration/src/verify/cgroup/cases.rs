@@ -265,7 +265,7 @@ fn paced_forks(container: &Container) -> Result<()> {
 
 /// Starts a `fork`, and overwrites all `keys` evenly for as long as the `INFO` field `is_running` is set.
 fn overwrite_during(fork: &str, is_running: &str, keys: u64) -> Result<()> {
-    let (mut writer, mut writes, keys) = (connect()?, 0_u64, keys.to_string());
+    let (mut writer, mut count, keys) = (connect()?, 0_u64, keys.to_string());
     let start = Instant::now();
     ask(&[fork])?;
     while info(is_running)? == 1 {
@@ -276,16 +276,16 @@ fn overwrite_during(fork: &str, is_running: &str, keys: u64) -> Result<()> {
                 "EVAL",
                 SCATTER,
                 "0",
-                &writes.to_string(),
+                &count.to_string(),
                 "50",
                 "7919",
                 &keys,
             ])?;
-            writes += 50;
+            count += 50;
         }
     }
     let seconds = start.elapsed().as_secs();
-    print(&format!("  {fork}: {seconds} s, {writes} writes"));
+    print(&format!("  {fork}: {seconds} s, {count} writes"));
     Ok(())
 }
 
