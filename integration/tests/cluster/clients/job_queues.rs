@@ -33,14 +33,17 @@ const FRAMEWORKS: [[&str; 3]; 3] = [
         "python3 -m rq.cli worker --config rq_app --quiet",
         "python3 rq_app.py",
     ],
-    [
-        "BullMQ",
-        "node bullmq_app.mjs worker",
-        "node bullmq_app.mjs",
-    ],
+    BULLMQ,
+];
+/// The only one of them that runs on its default settings.
+pub(crate) const BULLMQ: [&str; 3] = [
+    "BullMQ",
+    "node bullmq_app.mjs worker",
+    "node bullmq_app.mjs",
 ];
 /// Each way to find the master, with its Service and port.
-const ROUTES: [(&str, &str, u16); 2] = [("sentinel", "duke", 26379), ("service", "pipeline", 6379)];
+pub(crate) const ROUTES: [(&str, &str, u16); 2] =
+    [("sentinel", "duke", 26379), ("service", "pipeline", 6379)];
 /// Installs the pinned libraries and lints the applications.
 const SET_UP: [&str; 4] = [
     "python3 -m pip install --quiet --no-compile --target site-packages --requirement requirements.txt",
@@ -132,7 +135,7 @@ pub(crate) async fn install() -> Result<TempDir> {
 }
 
 /// Waits until every worker has completed all jobs accepted so far and a later one. Nothing restarts a worker that exits.
-async fn catch_up(queues: &mut [Queue]) -> Result<()> {
+pub(crate) async fn catch_up(queues: &mut [Queue]) -> Result<()> {
     let accepted: Vec<_> = queues.iter().map(|it| it.jobs("accepted")).collect();
     for (queue, accepted) in queues.iter_mut().zip(accepted) {
         let result = patiently("all accepted jobs complete", SETTLE, async || {
@@ -152,14 +155,14 @@ async fn catch_up(queues: &mut [Queue]) -> Result<()> {
 }
 
 /// A worker and a producer. They record job numbers in files, which a fault of the group cannot affect.
-struct Queue {
-    name: String,
+pub(crate) struct Queue {
+    pub(crate) name: String,
     processes: Vec<Child>,
     records: TempDir,
 }
 
 impl Queue {
-    fn start(
+    pub(crate) fn start(
         group: &Group<'_>,
         applications: &Path,
         [framework, worker, producer]: [&str; 3],
@@ -195,11 +198,11 @@ impl Queue {
         })
     }
 
-    fn read(&self, file: &str) -> String {
+    pub(crate) fn read(&self, file: &str) -> String {
         fs::read_to_string(self.records.path().join(file)).unwrap_or_default()
     }
 
-    fn jobs(&self, file: &str) -> BTreeSet<u64> {
+    pub(crate) fn jobs(&self, file: &str) -> BTreeSet<u64> {
         self.read(file).lines().flat_map(str::parse).collect()
     }
 }

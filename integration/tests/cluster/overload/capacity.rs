@@ -21,6 +21,7 @@ use crate::{
 
 mod backlog;
 mod full;
+mod job_queue;
 
 const DELAYED: &str = "duke_agent_writes_delayed_seconds_total";
 const FENCED: &str = "duke_agent_writes_waiting";

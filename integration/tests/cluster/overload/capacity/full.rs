@@ -36,6 +36,8 @@ pub(super) struct Case {
     pub(super) is_sharded: bool,
     /// The lengths of the values, separated by commas.
     pub(super) sizes: &'static str,
+    /// The share of `maxmemory` that is filled.
+    pub(super) percent: u8,
 }
 
 impl Case {
@@ -48,6 +50,7 @@ impl Case {
             spec: json!({ "noPassword": true, "pipeline": { "replicas": 3, "resources": resources } }),
             is_sharded: false,
             sizes: "1000",
+            percent: 99,
         }
     }
 
@@ -137,6 +140,7 @@ impl<'a> Full<'a> {
         };
         let mut command = self.client("fill-up", &format!("{}:{port}", master.ip))?;
         command.args(["--witnesses", &(case.pods() - 1).to_string()]);
+        command.args(["--percent", &case.percent.to_string()]);
         let keys = process::run(&mut command).await?.trim().parse()?;
         let buffers = group
             .info(&master.name, "mem_total_replication_buffers")
