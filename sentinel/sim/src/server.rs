@@ -172,7 +172,8 @@ pub(crate) struct Server {
     joined: Option<Branch>,
     /// What it keeps of its stream.
     pub(crate) backlog: Backlog,
-    /// This process has no place in any stream: it has read none from its disk, has got none, and was not master.
+    /// This process has no place in any stream: it has read none from its disk, has got none, and was not master. Or its
+    /// link ended while it was paused.
     is_placeless: bool,
     /// Its priority.
     pub(crate) priority: u32,

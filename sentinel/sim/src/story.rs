@@ -17,7 +17,7 @@
 //! freeze n1 | thaw n1       a process is not run
 //! cut d1 n1 n2 | heal       nothing passes between the first and the others; all cuts end
 //! power-off n1              the machine of n1 and d1 loses power; suspend n1: it is frozen; isolate n1: it is partitioned
-//! pace 30ms n1              its agent pauses writes for so long, for a delay or a fence
+//! pace 30ms n1              its agent pauses writes for so long, for a delay or a fence; a replica lags meanwhile
 //! starve 5s n1              that machine gets a twentieth of a CPU for so long
 //! reset d1 n1 n2            the connections between the first and the others end, with what was on its way
 //! lag 30ms d1               packets to and from a host take so much longer

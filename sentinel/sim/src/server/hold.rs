@@ -1,7 +1,7 @@
 //! Servers hold their clients' writes when they are asked to (`CLIENT PAUSE … WRITE`), if they can and may.
 //!
 //! As Redis does it: whatever may be replicated waits (PUBLISH, too), and everything behind it on the same
-//! connection.
+//! connection. On a replica, that includes its master's stream.
 
 use std::collections::VecDeque;
 
@@ -10,6 +10,7 @@ use duke_resp::{Bytes, Frame};
 
 use super::{Consequence, Effect, Server};
 use crate::{
+    history::Place,
     network::ConnectionId,
     queue::{MILLI, Micros},
 };
@@ -23,6 +24,13 @@ pub(crate) enum Postponed {
     Write,
 }
 
+/// A paused replica keeps its link, and acknowledges only what it had applied before.
+#[derive(Debug, Default)]
+pub(crate) struct Lag {
+    /// The end of what it has received since.
+    pub(crate) received: Option<Place>,
+}
+
 /// Whether a server holds writes, and which.
 #[derive(Debug, Default)]
 pub(crate) struct Hold {
@@ -34,6 +42,8 @@ pub(crate) struct Hold {
     pub(crate) refuses_next: bool,
     /// Until when.
     pub(super) until: Micros,
+    /// Set while a replica's agent pauses it.
+    pub(crate) lag: Option<Lag>,
     /// In order.
     pub(crate) postponed: VecDeque<(ConnectionId, Postponed)>,
 }
@@ -48,7 +58,14 @@ impl Hold {
     /// Another process knows nothing of it.
     pub(super) fn end(&mut self) {
         self.until = 0;
+        self.lag = None;
         self.postponed.clear();
+    }
+
+    /// The link to the master ends. Returns whether that drops writes which were received but not applied.
+    pub(super) fn drop_received(&mut self) -> bool {
+        let lag = self.lag.as_mut();
+        lag.is_some_and(|lag| lag.received.take().is_some())
     }
 }
 

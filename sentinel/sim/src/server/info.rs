@@ -125,9 +125,10 @@ impl Server {
             );
             return;
         }
-        if matches!(self.backlog, Backlog::None(_)) {
-            text.push_str("repl_backlog_active:0\r\n");
-        }
+        text.push_str(match self.backlog {
+            Backlog::None(_) => "repl_backlog_active:0\r\n",
+            Backlog::From(_) => "repl_backlog_active:1\r\n",
+        });
         let before = self.joined.map_or(self.before, |_| Some(self.place));
         let left = before.map_or(-1, |before| {
             i64::try_from(before.offset).map_or(i64::MAX, |end| end.saturating_add(1))

@@ -35,6 +35,7 @@ impl Server {
             return false;
         }
         self.role = Role::Master;
+        self.hold.drop_received();
         self.whole = true;
         (self.has_parted, self.is_placeless) = (false, false);
         // It went by its master's name from the moment that it was in touch, whether anything was written since or not.
@@ -70,6 +71,17 @@ impl Server {
     pub(crate) fn part(&mut self, now: Micros) {
         self.apart_since = now;
         self.has_parted = true;
+        // The server does not cache a master whose client is blocked.
+        self.is_placeless |= self.hold.drop_received();
+    }
+
+    /// Where it asks a master to continue. No master can serve one that has lost its place.
+    pub(crate) fn requested_place(&self) -> Place {
+        let mut place = self.place;
+        if self.is_placeless && self.has_parted {
+            place.offset = u64::MAX;
+        }
+        place
     }
 
     /// How somebody whose data ends at `place`, as far as it knows, can be brought up to date.
@@ -138,8 +150,12 @@ impl Server {
         self.changed();
     }
 
-    /// Goes on in its master's branch, up to `place`.
+    /// Goes on in its master's branch, up to `place`, unless it is paused.
     pub(crate) fn advance(&mut self, place: Place) {
+        if let Some(lag) = &mut self.hold.lag {
+            lag.received = Some(place);
+            return;
+        }
         if self.place.branch != place.branch {
             self.before = Some(self.place);
         }

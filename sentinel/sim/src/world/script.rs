@@ -205,10 +205,14 @@ impl World {
         server.store();
     }
 
-    /// A node's agent delays writes, as it does while a fork runs short of memory.
+    /// A node's agent delays writes, as it does while a fork runs short of memory. A replica lags meanwhile.
     pub(crate) fn pace(&mut self, host: Host, time: Micros) {
         let node = self.node(host);
-        let pause = self.nodes[node].hold.pause(self.now + time);
+        let server = &mut self.nodes[node];
+        if server.role != Role::Master {
+            server.hold.lag.get_or_insert_default();
+        }
+        let pause = server.hold.pause(self.now + time);
         self.follow_up(node, pause);
     }
 

@@ -64,6 +64,10 @@ impl World {
 
     /// What waited is taken, in order; some of it may have to wait again.
     fn resume(&mut self, node: usize) {
+        let server = &mut self.nodes[node];
+        if let Some(place) = server.hold.lag.take().and_then(|lag| lag.received) {
+            server.advance(place);
+        }
         for (id, what) in std::mem::take(&mut self.nodes[node].hold.postponed) {
             match what {
                 Postponed::Command(request, words) => self.command(node, id, request, &words),

@@ -98,7 +98,7 @@ impl World {
         self.nodes[node].heard = self.now;
         match segment {
             Segment::Established => {
-                let place = self.nodes[node].place;
+                let place = self.nodes[node].requested_place();
                 self.send(id, 1, Message::Sync(place));
             }
             Segment::End(error) => {
