@@ -51,6 +51,8 @@ pub struct Plan {
     /// Only check that the benchmarks run: development builds, little data, one sample, and no change to the page.
     #[arg(long, conflicts_with = "samples")]
     dry_run: bool,
+    #[command(flatten)]
+    capacity: capacity::Options,
 }
 
 /// A section of the page. Those that need a Kubernetes cluster come first.
@@ -121,6 +123,7 @@ impl Plan {
             only: names.iter().map(subject).collect::<Result<_>>()?,
             samples: SAMPLES,
             dry_run: false,
+            capacity: capacity::Options::default(),
         })
     }
 }
@@ -134,6 +137,7 @@ struct Setup {
     duke: PathBuf,
     /// The directory of the operator and the mover.
     operator: PathBuf,
+    capacity: capacity::Options,
 }
 
 impl Setup {
@@ -149,6 +153,7 @@ impl Setup {
             is_dry_run: plan.dry_run,
             duke,
             operator,
+            capacity: plan.capacity.clone(),
         })
     }
 

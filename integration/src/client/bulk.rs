@@ -81,7 +81,8 @@ pub async fn fill(address: &str, prefix: &str, count: usize, witnesses: usize) -
     wait_for_replicas(&mut wire, witnesses).await
 }
 
-/// Adds keys until the server at `address` uses `percent` of its `maxmemory`, and `witnesses` replicas have them. Returns their number.
+/// Adds keys until the server at `address` uses `percent` of its `maxmemory`, or there are `most`. Returns their number
+/// once `witnesses` replicas have them.
 ///
 /// # Errors
 /// When the server has no `maxmemory` or refuses a write, or too few replicas follow.
@@ -89,6 +90,7 @@ pub async fn fill_up(
     address: &str,
     shape: &Shape,
     percent: usize,
+    most: Option<usize>,
     witnesses: usize,
 ) -> Result<usize> {
     let mut wire = Wire::open_patiently(address).await?;
@@ -117,6 +119,7 @@ pub async fn fill_up(
         }
         // Half of the room, because the replication backlog may grow by as much as the data.
         let count = (target.saturating_sub(used) / 2).min(STEP) / per_key;
+        let count = most.map_or(count, |most| count.min(most - keys));
         if count == 0 {
             return Ok(keys);
         }

@@ -40,6 +40,9 @@ pub enum Verb {
         /// The share. A store that is completely full also refuses overwrites.
         #[arg(long, default_value_t = 99)]
         percent: usize,
+        /// Stop at this many keys, even below the share.
+        #[arg(long)]
+        keys: Option<usize>,
         /// How many replicas there must be.
         #[arg(long, default_value_t = 2)]
         witnesses: usize,
@@ -129,9 +132,10 @@ impl Verb {
                 address,
                 shape,
                 percent,
+                keys,
                 witnesses,
             } => {
-                let keys = bulk::fill_up(&address, &shape, percent, witnesses).await?;
+                let keys = bulk::fill_up(&address, &shape, percent, keys, witnesses).await?;
                 progress::print(&keys.to_string());
                 Ok(())
             }

@@ -1,338 +1,274 @@
-//! How much data fits into a memory limit, and whether a full server survives a full sync under overwrites.
+//! What the forks of a full default group cost its client, compared with an earlier release and with twice the memory.
+
+mod full;
 
 use std::{collections::BTreeMap, time::Duration};
 
-use anyhow::{Context as _, Result, ensure};
-use serde_json::{Value, json};
-use tokio::{
-    process::Command,
-    time::{Instant, sleep},
-};
+use anyhow::{Result, ensure};
+use clap::{Args, ValueEnum};
 
+use self::full::Full;
 use super::{
     Setup,
-    group::{CLIENTS, Group, NAME},
     markdown::{Table, median, spread},
 };
 use crate::{
-    bench::{PATIENCE, cell, stock},
-    client::load::{Load, Report},
-    cluster::Cluster,
-    place, process,
-    scene::{PodView, Scene, patiently},
+    cluster::{Cluster, operator},
+    image::released::SEVENTH,
+    place, process, progress,
 };
 
-/// In MiB. A dry run takes only the first.
-const LIMITS: [(&str, u64); 3] = [("256Mi", 256), ("512Mi", 512), ("2Gi", 2048)];
 const SAMPLES_MAX: usize = 3;
-const PERIOD: Duration = Duration::from_millis(100);
-/// The length of each phase after the sync.
-const QUIET: Duration = Duration::from_secs(3);
-/// Every deployment uses these names.
-const WORKLOAD: &str = "pipeline-demo";
-const PODS: [&str; 2] = ["pipeline-demo-0", "pipeline-demo-1"];
 
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-enum Kind {
-    Default,
-    HalfShare,
-    Plain,
+/// Which parts of the table to measure. A dry run has smaller defaults, but takes these as they are.
+#[derive(Clone, Debug, Default, Args)]
+#[command(next_help_heading = "The table `capacity`")]
+pub(super) struct Options {
+    /// Memory limits in MiB, separated by commas. Defaults to 512,2048.
+    #[arg(long, value_delimiter = ',')]
+    limits: Vec<u64>,
+    /// Lengths of the values in bytes. Defaults to 100,1000.
+    #[arg(long, value_delimiter = ',')]
+    sizes: Vec<usize>,
+    /// Defaults to all.
+    #[arg(long, value_delimiter = ',')]
+    columns: Vec<Column>,
+    /// Defaults to all.
+    #[arg(long, value_delimiter = ',')]
+    forks: Vec<Fork>,
+    /// Defaults to all. Only three pods go through the forks.
+    #[arg(long, value_delimiter = ',')]
+    layouts: Vec<Layout>,
+    /// The length of each steady run, which takes the first limit and size. Defaults to 1200, and 0 skips them.
+    #[arg(long)]
+    steady_seconds: Option<u64>,
 }
 
-impl Kind {
-    /// The spec of a group of `pods` data pods.
-    fn spec(self, pods: usize, mebibytes: u64) -> Value {
-        let mut data = json!({ "replicas": pods, "resources": resources(mebibytes), "customConfig": ["save \"\""] });
-        if self == Self::HalfShare {
-            data["memory"] = json!({ "maxMemoryPercent": 50 });
+#[derive(Clone, Copy, Debug, Eq, PartialEq, ValueEnum)]
+enum Column {
+    Current,
+    Control,
+    Released,
+}
+
+impl Column {
+    const fn title(self) -> &'static str {
+        match self {
+            Self::Current => "This build",
+            Self::Control => "Twice the limit",
+            Self::Released => "466ab30d",
         }
-        json!({ "pipeline": data, "duke": { "replicas": 1 } })
     }
 }
 
-fn resources(mebibytes: u64) -> Value {
-    json!({ "limits": { "memory": format!("{mebibytes}Mi") } })
+#[derive(Clone, Copy, Debug, Eq, PartialEq, ValueEnum)]
+enum Fork {
+    Sync,
+    ReplicaRewrite,
+    MasterRewrite,
+    Backup,
 }
 
-struct Sample {
-    data_percent: u64,
-    /// Absent after an OOM kill.
-    survival: Option<Survival>,
+impl Fork {
+    const fn title(self) -> &'static str {
+        match self {
+            Self::Sync => "full sync",
+            Self::ReplicaRewrite => "replica's rewrite",
+            Self::MasterRewrite => "master's rewrite",
+            Self::Backup => "backup",
+        }
+    }
 }
 
-#[derive(Clone, Copy)]
-struct Survival {
-    sync_ms: u64,
-    slowest_ms: u64,
-    writes_per_second: u64,
-    /// Without a fork, and without a target rate.
-    most_per_second: u64,
-    /// Absent where nothing fails over.
-    failover_ms: Option<u64>,
+#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd, ValueEnum)]
+enum Layout {
+    ThreePods,
+    OnePod,
+    Cache,
 }
 
-struct Deployment<'a> {
+impl Layout {
+    const fn title(self) -> &'static str {
+        match self {
+            Self::ThreePods => "three pods",
+            Self::OnePod => "one pod",
+            Self::Cache => "cache",
+        }
+    }
+}
+
+/// A group and its data.
+#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
+struct Case {
+    mebibytes: u64,
+    size: usize,
+    layout: Layout,
+}
+
+/// What is measured on one group.
+struct Trial {
+    case: Case,
+    forks: Vec<Fork>,
+    steady: Option<Duration>,
+}
+
+fn chosen<T: Clone>(values: &[T], defaults: &[T]) -> Vec<T> {
+    if values.is_empty() { defaults } else { values }.to_vec()
+}
+
+impl Options {
+    fn trials(&self, is_dry_run: bool) -> Vec<Trial> {
+        let (limits, sizes, seconds): (&[u64], &[usize], _) = if is_dry_run {
+            (&[256], &[1000], 10)
+        } else {
+            (&[512, 2048], &[100, 1000], 1200)
+        };
+        let seconds = self.steady_seconds.unwrap_or(seconds);
+        let mut steady = (seconds > 0).then_some(Duration::from_secs(seconds));
+        let mut trials = Vec::new();
+        for mebibytes in chosen(&self.limits, limits) {
+            for size in chosen(&self.sizes, sizes) {
+                for layout in chosen(&self.layouts, Layout::value_variants()) {
+                    let mut forks = chosen(&self.forks, Fork::value_variants());
+                    forks.retain(|_| layout == Layout::ThreePods);
+                    let case = Case {
+                        mebibytes,
+                        size,
+                        layout,
+                    };
+                    trials.push(Trial {
+                        case,
+                        forks,
+                        steady,
+                    });
+                }
+                steady = None;
+            }
+        }
+        trials.retain(|it| !it.forks.is_empty() || it.steady.is_some());
+        trials
+    }
+}
+
+struct Run<'a> {
     cluster: &'a Cluster,
-    scene: Scene,
-    kind: Kind,
-    master: PodView,
-    replica: &'static str,
+    samples: usize,
+    columns: Vec<Column>,
+    table: Table,
+    /// How many keys fill a group of this build. Its control gets as many.
+    keys: BTreeMap<Case, usize>,
 }
 
-impl<'a> Deployment<'a> {
-    async fn start(cluster: &'a Cluster, kind: Kind, mebibytes: u64) -> Result<Self> {
-        let (scene, master) = if kind == Kind::Plain {
-            let script = format!(
-                "exec redis-server --dir /data --save '' --protected-mode no --repl-diskless-sync-delay 0 --maxmemory {}mb",
-                mebibytes * 3 / 4
-            );
-            let mut set = stock::stateful_set(WORKLOAD, ("redis", 6379), &script);
-            set["spec"]["replicas"] = json!(2);
-            set["spec"]["template"]["spec"]["containers"][0]["resources"] = resources(mebibytes);
-            let scene = Scene::open(cluster, "capacity").await?;
-            scene.apply(&set.to_string()).await?;
-            (scene, PODS[0].to_owned())
-        } else {
-            let spec = kind.spec(2, mebibytes);
-            let scene = Group::create(cluster, "capacity", spec).await?.scene;
-            let master = scene.settled(NAME, 2, PATIENCE).await?.name;
-            (scene, master)
-        };
-        let master = patiently("the master has its maxmemory", PATIENCE, async || {
-            let pod = scene.pod(&master).await?;
-            let maxmemory = number(&scene.redis(&master, &["INFO"]).await?, "maxmemory")?;
-            // The operator sets the default share only once the agents have reported that they can delay writes.
-            let is_final = kind != Kind::Default || maxmemory > mebibytes << 19;
-            ensure!(pod.ready && is_final, "it is {maxmemory} in {pod:?}");
-            Ok(pod)
-        })
-        .await?;
-        Ok(Self {
-            replica: PODS[usize::from(master.name == PODS[0])],
-            cluster,
-            scene,
-            kind,
-            master,
-        })
-    }
-
-    fn client(&self, verb: &str) -> Result<Command> {
-        let mut command = self.cluster.command_in_node(CLIENTS, place::program()?)?;
-        command.args([verb, &format!("{}:6379", self.master.ip)]);
-        Ok(command)
-    }
-
-    async fn info(&self, pod: &str) -> Result<String> {
-        self.scene.redis(pod, &["INFO"]).await
-    }
-
-    /// The replica's `INFO`. A new server of the plain StatefulSet is pointed at the master.
-    async fn replica_info(&self) -> Result<String> {
-        let info = self.info(self.replica).await?;
-        if self.kind == Kind::Plain && field(&info, "role") == Some("master") {
-            let words = ["REPLICAOF", &self.master.ip, "6379"];
-            self.scene.redis(self.replica, &words).await?;
+impl Run<'_> {
+    /// Prints a figure, and puts it into the table.
+    fn record(&mut self, column: Column, case: Case, figure: &str, value: String) {
+        let label = format!("{}Mi, {} B: {figure}", case.mebibytes, case.size);
+        progress::print(&format!("figure: {}: {label}: {value}", column.title()));
+        if !self.table.rows.iter().any(|row| row[0] == label) {
+            let blanks = vec!["–".to_owned(); self.columns.len()];
+            self.table.add(&label, blanks);
         }
-        Ok(info)
+        let row = self.table.rows.iter_mut().find(|row| row[0] == label);
+        let index = self.columns.iter().position(|it| *it == column);
+        if let Some((row, index)) = row.zip(index) {
+            row[index + 1] = value;
+        }
     }
 
-    /// Replaces the replica's pod. Returns how long its full sync took, or nothing if a server was killed.
-    async fn sync(&self) -> Result<Option<Duration>> {
-        let earlier = number(&self.info(&self.master.name).await?, "sync_full")?;
-        let former = self.scene.pod(self.replica).await?.uid;
-        self.scene.delete_pod(self.replica, false).await?;
-        let (deadline, mut began) = (Instant::now() + PATIENCE, None);
-        let mut run_ids = BTreeMap::new();
-        loop {
-            ensure!(Instant::now() < deadline, "the full sync does not end");
-            sleep(PERIOD).await;
-            let replica = self.scene.pod(self.replica).await;
-            let replica = replica.ok().filter(|it| it.uid != former);
-            // The replica comes first, so that a sync from a restarted master does not count.
-            let copy = if replica.is_some() {
-                self.replica_info().await.unwrap_or_default()
-            } else {
-                String::new()
+    /// Runs all trials, also after one has failed. Returns how many have.
+    async fn column(&mut self, column: Column, trials: &[Trial]) -> usize {
+        let mut failures = 0;
+        for trial in trials {
+            if let Err(error) = Box::pin(self.trial(column, trial)).await {
+                progress::say(&format!("error: {error:#}"));
+                let layout = trial.case.layout.title();
+                self.record(column, trial.case, layout, "failed".to_owned());
+                failures += 1;
+            }
+        }
+        failures
+    }
+
+    async fn trial(&mut self, column: Column, trial: &Trial) -> Result<()> {
+        let (cluster, case) = (self.cluster, trial.case);
+        let full = if column == Column::Control {
+            let keys = match self.keys.get(&case) {
+                Some(keys) => *keys,
+                None => Box::pin(Full::create(cluster, case, None)).await?.keys,
             };
-            let source = self.info(&self.master.name).await.unwrap_or_default();
-            let master = self.scene.pod(&self.master.name).await?;
-            let mut is_killed = master.restarts > 0 || replica.is_some_and(|it| it.restarts > 0);
-            // An agent restarts its server inside the container.
-            for (role, info) in [("master", &source), ("replica", &copy)] {
-                if let Some(id) = field(info, "run_id") {
-                    is_killed |= run_ids
-                        .entry(role)
-                        .or_insert_with(|| id.to_owned())
-                        .as_str()
-                        != id;
-                }
-            }
-            if is_killed {
-                return Ok(None);
-            }
-            if number(&source, "sync_full").is_ok_and(|it| it > earlier) {
-                let began = *began.get_or_insert_with(Instant::now);
-                if is_linked(&copy) {
-                    return Ok(Some(began.elapsed()));
-                }
-            }
-        }
-    }
-
-    /// The most writes per second while no fork runs.
-    async fn flood(&self, keys: &str) -> Result<u64> {
-        sleep(QUIET).await;
-        let mut command = self.client("load")?;
-        command.args(["--keys", keys, "--rate", "0"]);
-        let load = Load::start(command).await?;
-        sleep(QUIET).await;
-        rate(&load.stop().await?)
-    }
-
-    /// The write gap of a Sentinel client when the master of three pods is killed, in milliseconds. With two pods the
-    /// failover would wait for a fork, which saves the last copy.
-    async fn fail_over(&self, keys: &str, mebibytes: u64) -> Result<Option<u64>> {
-        if self.kind == Kind::Plain {
-            return Ok(None);
-        }
-        let spec = self.kind.spec(3, mebibytes);
-        self.scene.pipeline(NAME, spec).await?;
-        // A full store is not Ready.
-        patiently("the group is whole", PATIENCE, async || {
-            self.scene.whole(NAME, 3).await
-        })
-        .await?;
-        let dukes = format!(
-            "duke-{NAME}.{}.svc.cluster.local:26379",
-            self.scene.namespace
-        );
-        let mut command = self.cluster.command_in_node(CLIENTS, place::program()?)?;
-        command.args(["load", &dukes, "--sentinel", "--keys", keys]);
-        let load = Load::start(command).await?;
-        sleep(QUIET).await;
-        self.cluster
-            .kill_server(&self.scene.namespace, &self.master.name)
-            .await?;
-        patiently("another pod is master", PATIENCE, async || {
-            let master = self.scene.view(NAME).await?.master;
-            ensure!(
-                !master.is_empty() && master != self.master.name,
-                "the master is {master:?}"
-            );
-            Ok(())
-        })
-        .await?;
-        sleep(QUIET).await;
-        Ok(Some(load.stop().await?.gap.as_millis().try_into()?))
-    }
-
-    async fn sample(self, mebibytes: u64) -> Result<Sample> {
-        patiently("the replica is in sync", PATIENCE, async || {
-            ensure!(is_linked(&self.replica_info().await?), "its link is down");
-            Ok(())
-        })
-        .await?;
-        let keys = process::run(self.client("fill-up")?.args(["--witnesses", "1"])).await?;
-        let info = self.info(&self.master.name).await?;
-        let data = number(&info, "used_memory")? - number(&info, "mem_total_replication_buffers")?;
-        let mut command = self.client("load")?;
-        command.args(["--keys", keys.trim(), "--rate", "10000", "--steady"]);
-        let load = Load::start(command).await?;
-        let survival = if let Some(sync) = Box::pin(self.sync()).await? {
-            let report = load.stop().await?;
-            Some(Survival {
-                sync_ms: sync.as_millis().try_into()?,
-                slowest_ms: report.longest_pause.as_millis().try_into()?,
-                writes_per_second: rate(&report)?,
-                most_per_second: Box::pin(self.flood(keys.trim())).await?,
-                failover_ms: Box::pin(self.fail_over(keys.trim(), mebibytes)).await?,
-            })
+            let mebibytes = 2 * case.mebibytes;
+            let doubled = Case { mebibytes, ..case };
+            Box::pin(Full::create(cluster, doubled, Some(keys))).await?
         } else {
-            drop(load);
-            None
+            Box::pin(Full::create(cluster, case, None)).await?
         };
-        self.scene.removed().await?;
-        Ok(Sample {
-            data_percent: data * 100 / (mebibytes << 20),
-            survival,
-        })
+        if column == Column::Current {
+            self.keys.insert(case, full.keys);
+        }
+        if case.layout == Layout::ThreePods {
+            let share = full.data_percent().await?.to_string();
+            self.record(column, case, "data, % of the limit", share);
+        }
+        for &fork in &trial.forks {
+            let (mut rates, mut pauses) = (Vec::new(), Vec::new());
+            for _ in 0..self.samples {
+                let (rate, pause) = Box::pin(full.undergo(fork)).await?;
+                rates.push(rate);
+                pauses.push(pause.as_millis().try_into()?);
+            }
+            let figure = format!("{}, writes per second", fork.title());
+            self.record(column, case, &figure, median(&rates).to_string());
+            let figure = format!("{}, slowest write, ms", fork.title());
+            self.record(column, case, &figure, spread(&pauses));
+        }
+        if let Some(length) = trial.steady {
+            let (share, pause) = Box::pin(full.run_steadily(length)).await?;
+            let run = format!("{} for {} s", case.layout.title(), length.as_secs());
+            let figure = format!("{run}, delayed, % of the time");
+            self.record(column, case, &figure, format!("{:.2}", share * 100.0));
+            let figure = format!("{run}, slowest write, ms");
+            self.record(column, case, &figure, pause.as_millis().to_string());
+        }
+        full.group.scene.removed().await
     }
-}
 
-fn rate(report: &Report) -> Result<u64> {
-    let elapsed_ms = u64::try_from(report.elapsed.as_millis())?.max(1);
-    Ok(u64::from(report.acknowledged) * 1000 / elapsed_ms)
-}
-
-fn field<'a>(info: &'a str, name: &str) -> Option<&'a str> {
-    info.lines()
-        .find_map(|line| line.strip_prefix(name)?.strip_prefix(':'))
-}
-
-fn number(info: &str, name: &str) -> Result<u64> {
-    let value = field(info, name).with_context(|| format!("INFO has no {name}"))?;
-    Ok(value.parse()?)
-}
-
-fn is_linked(info: &str) -> bool {
-    field(info, "master_link_status") == Some("up")
-}
-
-const ROWS: [&str; 7] = [
-    "data, %",
-    "OOM-killed",
-    "full sync, ms",
-    "slowest write, ms",
-    "writes per second",
-    "without a fork, writes per second",
-    "killed master, ms",
-];
-
-fn cells(samples: &[Sample]) -> [String; ROWS.len()] {
-    let shares: Vec<u64> = samples.iter().map(|it| it.data_percent).collect();
-    let survivals: Vec<Survival> = samples.iter().filter_map(|it| it.survival).collect();
-    let all = |figure: fn(&Survival) -> u64| survivals.iter().map(figure).collect::<Vec<_>>();
-    [
-        median(&shares).to_string(),
-        format!("{} of {}", samples.len() - survivals.len(), samples.len()),
-        spread(&all(|it| it.sync_ms)),
-        spread(&all(|it| it.slowest_ms)),
-        cell(&all(|it| it.writes_per_second), 50),
-        cell(&all(|it| it.most_per_second), 50),
-        spread(
-            &survivals
-                .iter()
-                .filter_map(|it| it.failover_ms)
-                .collect::<Vec<_>>(),
-        ),
-    ]
+    /// The release's operator takes the place of this build's, because it configures the servers.
+    async fn released_column(&mut self, trials: &[Trial]) -> Result<()> {
+        let cluster = self.cluster;
+        cluster.load_images(&[SEVENTH.image().await?]).await?;
+        Full::remove(cluster).await?;
+        operator::remove(cluster, place::workspace()).await?;
+        let mut apply = cluster.kubectl();
+        apply.args(["apply", "--server-side", "--force-conflicts", "-f", "-"]);
+        process::feed(&mut apply, &SEVENTH.manifest().await?).await?;
+        operator::leader(cluster).await?;
+        // Its failures are results.
+        self.column(Column::Released, trials).await;
+        Full::remove(cluster).await?;
+        operator::remove(cluster, place::workspace()).await?;
+        operator::install(cluster).await
+    }
 }
 
 pub(super) async fn measure(cluster: &Cluster, setup: &Setup) -> Result<Table> {
-    let mut table = Table::new(&[
-        "Limit and figure",
-        "Default",
-        "Half share",
-        "Plain StatefulSet",
-    ]);
-    let count = if setup.is_dry_run { 1 } else { LIMITS.len() };
-    for (limit, mebibytes) in LIMITS.into_iter().take(count) {
-        let mut columns = Vec::new();
-        for kind in [Kind::Default, Kind::HalfShare, Kind::Plain] {
-            let mut samples = Vec::new();
-            for _ in 0..setup.samples.min(SAMPLES_MAX) {
-                let deployment = Box::pin(Deployment::start(cluster, kind, mebibytes)).await?;
-                let sample = Box::pin(deployment.sample(mebibytes)).await;
-                samples.push(sample.with_context(|| format!("{kind:?} at {limit}"))?);
-            }
-            columns.push(cells(&samples));
-        }
-        for (row, label) in ROWS.into_iter().enumerate() {
-            table.add(
-                &format!("{limit}: {label}"),
-                columns.iter().map(|it| it[row].clone()),
-            );
+    let columns = chosen(&setup.capacity.columns, Column::value_variants());
+    let mut head = vec!["Limit, value and figure"];
+    head.extend(columns.iter().map(|it| it.title()));
+    let mut run = Run {
+        cluster,
+        samples: setup.samples.min(SAMPLES_MAX),
+        columns: columns.clone(),
+        table: Table::new(&head),
+        keys: BTreeMap::new(),
+    };
+    let (trials, mut failures) = (setup.capacity.trials(setup.is_dry_run), 0);
+    for column in columns {
+        if column == Column::Released {
+            Box::pin(run.released_column(&trials)).await?;
+        } else {
+            failures += run.column(column, &trials).await;
         }
     }
-    Ok(table)
+    ensure!(failures == 0, "{failures} groups failed:\n{}", run.table);
+    Ok(run.table)
 }

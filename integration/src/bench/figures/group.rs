@@ -68,7 +68,7 @@ impl<'a> Group<'a> {
         Self::once_ready(cluster, scene).await
     }
 
-    async fn once_ready(cluster: &'a Cluster, scene: Scene) -> Result<Self> {
+    pub(super) async fn once_ready(cluster: &'a Cluster, scene: Scene) -> Result<Self> {
         patiently("the Pipeline is Ready", PATIENCE, async || {
             let view = scene.view(NAME).await?;
             ensure!(view.phase == "Ready", "{view:?}");

@@ -30,13 +30,14 @@ pub(super) const fn of(subject: Subject) -> &'static str {
              the master. That and each container's anonymous memory are sampled every 0.5 s. Each row has up to three samples."
         }
         Subject::Capacity => {
-            "Two Redis 7.2 pods without persistence are filled to 99% of `maxmemory` with incompressible 1 KB values. *Data* is the \
-             master's used memory without replication buffers, as a share of the limit. The replica's pod is then replaced, while \
-             one client overwrites all keys evenly, targeting 10,000 a second in batches of 5 ms. The full sync is timed to 0.1 s, \
-             until the replica has loaded it. *Slowest write* is the longest time without an acknowledged batch. *Half share* sets \
-             `maxMemoryPercent: 50`, and the plain StatefulSet has `maxmemory` at 75%. The client then writes as fast as it can for \
-             3 s without a fork, and last at 200 a second through a kill of the master. Rows have up to three samples, and times come \
-             from those without an OOM kill."
+            "Default groups of Redis 7.2, with their AOF but no password, are filled to 95% of `maxmemory` with incompressible values. \
+             *Data* is the master's used memory without replication buffers. *Twice the limit* holds the same keys. The operator, \
+             Duke, agent and mover of 466ab30d are not optimised. One client overwrites all keys evenly in batches of 5 ms, targeting \
+             10,000 a second. Three pods then go through a replica's replacement with its PVC, two AOF rewrites and a backup. *Writes \
+             per second* count only the time in which a server is forked, to about 0.2 s. *Slowest write* is the longest time without \
+             an acknowledged batch in the whole event. These rows have up to three samples. The steady runs target 5,000 a second, \
+             and their cache has three pods without a PVC. *Delayed* adds up `duke_agent_writes_delayed_seconds_total` of all pods, \
+             so delays that overlap count twice."
         }
         Subject::Creation => {
             "From the creation of a Pipeline until it is `Ready`, with its images on the nodes. The bare pods are six Redis \
