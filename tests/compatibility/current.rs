@@ -263,6 +263,7 @@ fn add_template_hashes(surface: &mut Surface) {
         ("e84b0af0", "stored.json"),
         ("e64697aa", "planned.json"),
         ("e3b53e21", "stored.json"),
+        ("466ab30d", "stored.json"),
     ];
     let stored = files
         .into_iter()

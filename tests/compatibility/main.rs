@@ -11,7 +11,8 @@
 //! | `planned.json` | Only e64697aa: what its planners wrote for maintenance, hostnames and a standby, in modelled clusters |
 //!
 //! `accepted.txt` lists the differences that are allowed, each by name. Other tests with `released` in their name cover Duke's
-//! command line and state, the agent's gate file, the slot map, and the mover's command line and stores.
+//! command line and state, the agent's gate file and data directory, the slot map, the plugin's migration record, and the mover's
+//! command line and stores.
 //!
 //! This test writes the current `surface.txt` to `target/tmp`. To record a release, copy it to a new folder, add the other files,
 //! and extend [`RELEASES`].
@@ -33,8 +34,8 @@ mod plugin_output;
 mod stored;
 mod surface;
 
-const RELEASES: [&str; 6] = [
-    "33a9d1b", "a6b0c5f1", "85a70445", "e84b0af0", "e64697aa", "e3b53e21",
+const RELEASES: [&str; 7] = [
+    "33a9d1b", "a6b0c5f1", "85a70445", "e84b0af0", "e64697aa", "e3b53e21", "466ab30d",
 ];
 
 fn read(file: &str) -> String {
@@ -60,10 +61,11 @@ fn stored_objects(release: &str, file: &str, kind: &str) -> Vec<Value> {
     objects
 }
 
-/// Resolves a manifest as if the API server had stored it.
+/// Resolves a manifest as if the API server had stored it, with the defaults that its status reports.
 fn resolved(manifest: &Value) -> Resolved {
-    let mut pipeline =
-        Pipeline::decode_value(manifest).unwrap_or_else(|error| panic!("{manifest}: {error}"));
+    let mut pipeline = Pipeline::decode_value(manifest)
+        .unwrap_or_else(|error| panic!("{manifest}: {error}"))
+        .effective();
     let metadata = &mut pipeline.metadata;
     metadata.namespace.get_or_insert_with(|| "shop".to_owned());
     metadata.uid = Some("0b5e55ed".to_owned());

@@ -1,44 +1,53 @@
-//! The groups that e3b53e21 ran, each with its StatefulSet, Secrets, config maps and PVCs.
+//! The groups that e3b53e21 and 466ab30d ran, with their StatefulSets, Secrets, config maps and PVCs.
 //!
-//! | Name | Manifest |
-//! |---|---|
-//! | `empty` | `spec: {}` |
-//! | `volume` | Only `storage.size` |
-//! | `chart` | The chart `pipeline` with its default values: one pod with a password and a volume |
-//! | `chart-disabled` | The same with `password.enabled` and `volume.enabled` set to false |
-//! | `shards` | Two shards of two pods with volumes, and no password |
+//! | Release | Name | Manifest |
+//! |---|---|---|
+//! | e3b53e21 | `empty` | `spec: {}` |
+//! | e3b53e21 | `volume` | Only `storage.size` |
+//! | e3b53e21 | `chart` | The chart `pipeline` with its default values: one pod with a password and a volume |
+//! | e3b53e21 | `chart-disabled` | The same with `password.enabled` and `volume.enabled` set to false |
+//! | e3b53e21 | `shards` | Two shards of two pods with volumes, and no password |
+//! | 466ab30d | `default` | `spec: {}` |
+//! | 466ab30d | `one` | The chart `pipeline` with its default values |
+//! | 466ab30d | `cache` | Only `maxmemory-policy: allkeys-lru` |
+//! | 466ab30d | `legacy` | What `kubectl pipeline migrate` created for a single server |
 
 use std::slice;
 
 use duke_core::settings::Encryption;
 use k8s_openapi::api::core::v1::ConfigMap;
 use kube::ResourceExt as _;
-use pipeline_model::kubernetes::kind::Object;
+use pipeline_model::kubernetes::{decode::Decode as _, kind::Object};
 use pipeline_operator::{
-    api::label,
+    api::{Pipeline, defaults::Record, label},
     render::one_pod::{self, Stage},
 };
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::assert_users_are_kept;
 use crate::{current, lost_fields, read, resolved, stored_objects, surface::fields};
 
-const RELEASE: &str = "e3b53e21";
-const FROM_THE_CHART: [&str; 2] = ["chart", "chart-disabled"];
+/// No two of their groups have the same name.
+const RELEASES: [&str; 2] = ["e3b53e21", "466ab30d"];
+const FROM_THE_CHART: [&str; 3] = ["chart", "chart-disabled", "one"];
+
+fn of(release: &str, kind: &str) -> Vec<Value> {
+    stored_objects(release, "stored.json", kind)
+}
 
 fn all(kind: &str) -> Vec<Value> {
-    stored_objects(RELEASE, "stored.json", kind)
+    RELEASES.map(|release| of(release, kind)).concat()
 }
 
 fn named(kind: &str, name: &str) -> Value {
     let mut objects = all(kind).into_iter();
     let found = objects.find(|it| it["metadata"]["name"] == name);
-    found.unwrap_or_else(|| panic!("{RELEASE} stored no {kind} {name}"))
+    found.unwrap_or_else(|| panic!("no release stored the {kind} {name}"))
 }
 
 #[test]
 fn their_specs_and_statuses_load() {
-    for object in [all("ShardedPipeline"), all("Pipeline")].concat() {
+    for object in [of("e3b53e21", "ShardedPipeline"), all("Pipeline")].concat() {
         assert_eq!(object["status"]["phase"], "Ready", "{object}");
         // The API server fills in this default, which the type omits when it is written.
         let is_defaulted = object["spec"]["auth"]["discovery"] == "Open";
@@ -49,8 +58,32 @@ fn their_specs_and_statuses_load() {
 
 #[test]
 fn their_users_secrets_keep_their_keys_and_passwords() {
-    for pipeline in all("Pipeline") {
-        assert_users_are_kept(RELEASE, &resolved(&pipeline));
+    for release in RELEASES {
+        for pipeline in of(release, "Pipeline") {
+            assert_users_are_kept(release, &resolved(&pipeline));
+        }
+    }
+}
+
+#[test]
+fn their_recorded_defaults_load_and_give_the_same_spec() {
+    for kind in ["Secret", "StatefulSet", "PersistentVolumeClaim"] {
+        for holder in of("466ab30d", kind) {
+            let metadata = &holder["metadata"];
+            let text = metadata["annotations"][label::DEFAULTS].as_str().unwrap();
+            let record = Record::parse(text).expect("the record loads");
+            for (key, value) in fields(&text.parse().unwrap()) {
+                assert_eq!(&json!(record)[key], value, "{metadata}");
+            }
+            let name = metadata["labels"][label::PIPELINE].as_str().unwrap();
+            let pipeline = Pipeline::decode_value(&named("Pipeline", name)).unwrap();
+            let fragment = record.fragment(&pipeline.spec).unwrap_or_default();
+            assert_eq!(
+                json!(fragment.under(&pipeline.spec)),
+                json!(pipeline.effective().spec),
+                "{metadata}"
+            );
+        }
     }
 }
 

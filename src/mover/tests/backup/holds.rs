@@ -7,6 +7,7 @@ use pipeline_mover_api::{fork, restore::Target};
 
 use crate::bed::mover::Job;
 use crate::bed::{Bed, process::until, server::Server};
+use crate::released::copy_store;
 
 fn without_retention() -> Bed {
     let mut bed = Bed::new("");
@@ -133,4 +134,30 @@ fn a_fork_holds_and_releases_its_own_backups() {
     assert_eq!(bed.catalogue(), prefix);
     bed.config.store.url = format!("{}/{}", bed.config.store.url, fork::folder("1"));
     assert_eq!(bed.catalogue().backups.len(), 1);
+}
+
+/// The mover of 466ab30d wrote `held` with Redis 7.0: a backup of 40 keys `lost:N`, and then one of 40 keys `kept:N`.
+/// Never regenerate a release's fixture.
+#[test]
+fn a_released_hold_is_kept_and_a_released_sample_is_compared() {
+    const HELD: &str = "20270109-030320-0ce6";
+    const LAST: &str = "20270109-030325-409f";
+    let fixture = concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/tests/fixtures/release-466ab30d/held"
+    );
+    // The count of keys never falls, so only the sample can show a loss.
+    for (prefix, expected) in [("kept", &[HELD][..]), ("other", &[HELD, LAST])] {
+        let bed = without_retention();
+        copy_store(fixture, &bed.config.store);
+        assert_eq!(ids(&bed.catalogue().held), [HELD]);
+        let keys: Vec<_> = (1..=40).map(|it| format!("{prefix}:{it} 1")).collect();
+        bed.master.run(&format!("MSET {}", keys.join(" ")));
+        let held = back_up(&bed, &[]);
+        assert_eq!(ids(&held), expected);
+        assert!(held.iter().all(|it| it.lost_keys == 40), "{held:?}");
+        let restored = bed.restore(Target::Backup(HELD.to_owned()));
+        assert_eq!(restored.query::<u8>("GET lost:40").unwrap(), 40);
+        assert_eq!(back_up(&bed, expected), []);
+    }
 }

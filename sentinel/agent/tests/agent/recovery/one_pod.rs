@@ -1,12 +1,13 @@
 //! Damaged files in a group of one pod, which has no other copy.
 
 use std::fs;
+use std::process::Command;
 
 use duke_resp::Frame;
 
 use super::{AOF, APPEND_ZEROES, Change, KEYS, RDB, edit, fails_and_keeps};
 use crate::fill;
-use crate::process::{Pod, Process, folder};
+use crate::process::{Pod, Process, folder, wait_for};
 
 const CACHE: &str = "maxmemory-policy allkeys-lru\n";
 const TRUNCATE: Change = |it| it.truncate(it.len() - 5);
@@ -115,5 +116,25 @@ fn a_store_starts_without_a_damaged_aof_once_that_is_disabled() {
         assert_keys(&agent, keys);
         let aside = agent.folder.join("damaged").join(path);
         assert_eq!(fs::read(aside).unwrap(), bytes);
+    }
+}
+
+/// The agent of 466ab30d wrote both directories. `store` is the volume of a Redis 7.0 with 100 keys after a clean stop, and
+/// `cache` is that of a running master without a snapshot. Never regenerate a release's fixture.
+#[test]
+fn a_released_data_directory_loads_with_its_runs() {
+    let fixtures = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fixtures/466ab30d");
+    for (name, lines, keys) in [("store", AOF, 100), ("cache", CACHE, 0)] {
+        let pod = pod(&format!("released-{name}"), &[lines]);
+        let mut copy = Command::new("cp");
+        copy.args(["-R", &format!("{fixtures}/{name}/.")]);
+        assert!(copy.arg(folder(pod.name)).status().unwrap().success());
+        let stored = fs::read_to_string(format!("{fixtures}/{name}/runs")).unwrap();
+        let agent = serve(&pod);
+        assert_keys(&agent, keys);
+        wait_for("a new run after the stored one", || {
+            let (_, runs) = agent.get(&agent.with_ticket("/runs"));
+            runs.starts_with(&format!("{stored} "))
+        });
     }
 }

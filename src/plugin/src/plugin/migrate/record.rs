@@ -159,3 +159,27 @@ impl Record {
         text
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::api::Pipeline;
+
+    const STORED: &str =
+        include_str!("../../../../../tests/compatibility/releases/466ab30d/stored.json");
+
+    #[test]
+    fn a_released_record_loads_whole() {
+        let objects: Vec<Value> = serde_json::from_str(STORED).unwrap();
+        let stored = objects.iter().find(|it| it["metadata"]["name"] == "legacy");
+        let pipeline = Pipeline::decode_value(stored.unwrap()).unwrap();
+        let before: Value = pipeline.annotations()[label::MIGRATION].parse().unwrap();
+        let record = Record::of(&Group::Pipeline(pipeline.into()));
+        let record = record.unwrap().unwrap();
+        for (key, value) in before.as_object().unwrap() {
+            assert_eq!(&json!(record)[key], value, "{key}");
+        }
+        let services = record.old_services().unwrap();
+        assert_eq!(json!(services), before["services"]);
+    }
+}
