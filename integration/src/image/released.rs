@@ -65,6 +65,13 @@ pub const SIXTH: Release = Release {
     programs: THIRD.programs,
 };
 
+/// The seventh release, and the first that records the defaults of a new group.
+pub const SEVENTH: Release = Release {
+    commit: "466ab30d8235fe5e567edce603b90a64b839322d",
+    version: "0.1.0",
+    programs: THIRD.programs,
+};
+
 /// Runs rustc for the release's own crates. `RUSTFLAGS` would also rebuild every dependency.
 ///
 /// Cargo hashes the wrapper's path into the file names of these crates, so they never replace those of the working tree.

@@ -24,6 +24,7 @@ use crate::{
 };
 
 mod observed;
+mod recorded;
 
 const CHART: &str = "charts/pipeline";
 /// With two shards, each has one of these keys.
