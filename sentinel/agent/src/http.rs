@@ -2,6 +2,7 @@
 //! `/passwords`: which ones everybody in the pod goes by, and for `/lineage`: where the server's data comes from.
 //! It reads incidents and disk space from `/status` and the gate's state from `/gate`, and
 //! announces a switchover to the relay with `/prepare-switchover`. `/delay-stop` keeps a stopping master serving.
+//! The replicas' agents ask for `/fork-turn`.
 //!
 //! The operator's pages are told only for a [ticket](duke_proof::ticket). No request changes data or roles. Requests, connections
 //! and the time they take are bounded.
@@ -21,6 +22,7 @@ use crate::lineage;
 use crate::metrics::Metrics;
 use crate::monitor::Monitor;
 use crate::relay::Relay;
+use crate::status::turns::Request;
 
 use self::passwords::Passwords;
 
@@ -106,6 +108,7 @@ impl Endpoints {
                 Page::metrics(self.metrics.text(ready.is_ok()))
             }
             "/delay-stop"
+            | "/fork-turn"
             | "/gate"
             | "/lineage"
             | "/one-pod"
@@ -124,6 +127,16 @@ impl Endpoints {
                 self.metrics.status.delay_stop(STOP_DELAY);
                 Page::line(StatusCode::OK, "delayed")
             }
+            "/fork-turn" => match Request::parse(query) {
+                Some(request) => {
+                    let turn = self.metrics.status.turns().request(request, Instant::now());
+                    Page::line(StatusCode::OK, turn.as_str())
+                }
+                None => Page::line(
+                    StatusCode::BAD_REQUEST,
+                    "this route requires `for` and `host`",
+                ),
+            },
             "/gate" => self.metrics.status.gate.page(),
             "/lineage" => match &self.lineage {
                 Some(keeper) => keeper.page(),

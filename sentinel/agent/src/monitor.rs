@@ -54,6 +54,8 @@ pub struct Monitor {
     promoted: Mutex<Option<Instant>>,
     /// Whether its last answer was `MISCONF`.
     is_full: AtomicBool,
+    /// Whether the agent has kept the replica from applying writes for more than a moment.
+    is_lagging: AtomicBool,
     /// In Cluster mode, whether the shard's master lists the server.
     is_listed: Option<AtomicBool>,
 }
@@ -77,6 +79,7 @@ impl Monitor {
             active: Mutex::default(),
             promoted: Mutex::default(),
             is_full: AtomicBool::new(false),
+            is_lagging: AtomicBool::new(false),
             is_listed: None,
         }
     }
@@ -151,7 +154,14 @@ impl Monitor {
         if !known.is_master() && is_listed.is_some_and(|it| !it.load(Ordering::Relaxed)) {
             return Err("the replica has not joined the cluster".to_owned());
         }
+        if !known.is_master() && self.is_lagging.load(Ordering::Relaxed) {
+            return Err("the replica applies no writes until its fork has ended".to_owned());
+        }
         Ok(role)
+    }
+
+    pub(crate) fn set_lagging(&self, is_lagging: bool) {
+        self.is_lagging.store(is_lagging, Ordering::Relaxed);
     }
 
     fn active(&self) -> MutexGuard<'_, Option<Instant>> {

@@ -31,8 +31,14 @@ impl Peers {
         if ready.trim() != role {
             return None;
         }
+        self.query(host, path, "").await
+    }
+
+    /// The body of a page that needs a ticket. Each of the `parameters` begins with `&`.
+    pub(crate) async fn query(&self, host: IpAddr, path: &str, parameters: &str) -> Option<String> {
         let ticket = ticket::query(host, &passwords(&self.dukes.users).ok()?);
-        self.get(host, &format!("{path}?{ticket}")).await
+        self.get(host, &format!("{path}?{ticket}{parameters}"))
+            .await
     }
 
     async fn get(&self, host: IpAddr, path: &str) -> Option<String> {

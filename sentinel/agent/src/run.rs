@@ -19,7 +19,7 @@ use tracing::{info, warn};
 
 use self::full_disk::FullDisk;
 use self::pre_stop::PreStop;
-use self::relief::{Pauses, Relief};
+use self::relief::{Forks, Pauses, Relief};
 use self::stall::Stalls;
 use self::users::Users;
 use crate::dukes::Dukes;
@@ -388,6 +388,12 @@ impl Agent {
             server: Arc::clone(link),
             supervisor: Arc::clone(&self.supervisor),
             status: Arc::clone(&self.status),
+            info: watch::Sender::default(),
+        };
+        let forks = Forks {
+            peers: Peers::new(self.dukes.clone(), self.settings.port),
+            settings: self.settings.clone(),
+            is_ephemeral: self.is_ephemeral,
         };
         let pauses = Pauses {
             settings: self.settings.clone(),
@@ -397,7 +403,12 @@ impl Agent {
             status: Arc::clone(&self.status),
         };
         let memory = Arc::clone(&self.supervisor.memory);
-        guards.spawn(async move { Box::pin(relief.run()).await });
+        guards.spawn(async move {
+            tokio::select! {
+                never = Box::pin(relief.run()) => never,
+                never = Box::pin(forks.run(&relief)) => never,
+            }
+        });
         guards.spawn(async move { Box::pin(pauses.run(&memory)).await });
     }
 

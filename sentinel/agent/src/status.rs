@@ -14,9 +14,11 @@ use tracing::warn;
 
 use self::gate::GateStatus;
 use self::memory::MemoryStatus;
+use self::turns::Turns;
 
 pub(crate) mod gate;
 mod memory;
+pub(crate) mod turns;
 
 const DISK_PERIOD: Duration = Duration::from_secs(2);
 
@@ -94,6 +96,7 @@ pub(crate) struct Status {
     pub(crate) counts: Family<Labels, Counter>,
     pub(crate) gate: GateStatus,
     pub(crate) memory: MemoryStatus,
+    turns: Mutex<Turns>,
     latest: Mutex<Latest>,
 }
 
@@ -118,6 +121,7 @@ impl Status {
             counts,
             gate: GateStatus::default(),
             memory: MemoryStatus::default(),
+            turns: Mutex::default(),
             latest: Mutex::default(),
         }
     }
@@ -192,6 +196,10 @@ impl Status {
             format: "application/json",
             ..Page::line(StatusCode::OK, &body.to_string())
         }
+    }
+
+    pub(crate) fn turns(&self) -> MutexGuard<'_, Turns> {
+        self.turns.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn latest(&self) -> MutexGuard<'_, Latest> {

@@ -20,6 +20,7 @@ mod modules;
 mod output;
 mod process;
 mod reading;
+mod replay;
 mod shedding;
 
 use std::ffi::OsString;
@@ -39,7 +40,8 @@ use self::backoff::{Backoff, Life};
 use self::child::{Child, ExitCode, Reaper};
 pub(crate) use self::diagnosis::Fault;
 use self::diagnosis::{Finding, REJECTED_LOGIN};
-pub(crate) use self::memory::{Activity, Memory, Reading};
+use self::memory::Kill;
+pub(crate) use self::memory::{Memory, Reading};
 use self::output::Output;
 pub(crate) use self::process::Process;
 use self::shedding::Shedding;
@@ -180,18 +182,22 @@ impl Supervisor {
     ) -> io::Result<(ExitCode, Option<Fault>)> {
         let mut backoff = Backoff::new(self.restarts);
         loop {
+            let while_loading = Box::pin(self.prepare_replay(&before_start)).await;
             let server = self.start(before_start()).await?;
             let started = Instant::now();
-            let (code, was_overloaded) = self.guard(&server, monitor, started).await?;
-            if was_overloaded {
+            let (code, killed) = self.guard(&server, while_loading, monitor, started).await?;
+            if killed == Some(Kill::Early) {
+                self.clear(&server).await;
+                continue;
+            } else if killed.is_some() {
                 backoff.excuse();
             }
             let (ended, known) = (Instant::now(), monitor.knowledge());
-            // Whoever was writing a snapshot for it would put that over the next server's.
-            server.end_group(Signal::KILL).await;
-            *self.server() = None;
+            self.clear(&server).await;
             if code == KILLED {
                 self.memory.explain_kill("the server");
+            } else {
+                self.forget_replay().await;
             }
             let came_up = known.told_role >= Some(started);
             let pause = backoff.after(Life {
@@ -209,21 +215,32 @@ impl Supervisor {
         }
     }
 
-    /// Guards the memory of `server` until it exits. Also returns whether the guard killed it after it had served its whole data.
+    /// Ends what is left of a server that has exited. Its fork would put a snapshot over the next server's.
+    async fn clear(&self, server: &Child) {
+        server.end_group(Signal::KILL).await;
+        *self.server() = None;
+    }
+
+    /// Guards the memory of `server` until it exits. Also returns by which rule the guard killed it, unless that was before
+    /// its first full sync had ended.
     async fn guard(
         &self,
         server: &Child,
+        while_loading: Kill,
         monitor: &Monitor,
         started: Instant,
-    ) -> io::Result<(ExitCode, bool)> {
-        let guard = Arc::clone(&self.memory).guard(server.clone())?;
+    ) -> io::Result<(ExitCode, Option<Kill>)> {
+        let guard = Arc::clone(&self.memory).guard(server.clone(), while_loading)?;
         let serving = async {
             monitor.wait_until(|it| it.told_role >= Some(started)).await;
+            guard.allow(Kill::Never);
+            self.forget_replay().await;
             loop {
                 let role = monitor.knowledge().role();
                 // A kill that repeats or ends the container is left to the kernel, so that the pod's status shows its cause.
                 let is_loading = matches!(role, None | Some(Role::Replica(Replication::Copying)));
-                guard.allow_kill(!is_loading && self.restarts > 0);
+                let may_kill = !is_loading && self.restarts > 0;
+                guard.allow(if may_kill { Kill::AtLimit } else { Kill::Never });
                 if let Some(Role::Master { .. } | Role::Replica(Replication::InSync)) = role {
                     return;
                 }
@@ -231,8 +248,8 @@ impl Supervisor {
             }
         };
         Ok(tokio::select! {
-            code = server.ended() => (code, false),
-            () = serving => (server.ended().await, guard.has_killed()),
+            code = server.ended() => (code, guard.killed().filter(|it| *it == Kill::Early)),
+            () = serving => (server.ended().await, guard.killed()),
         })
     }
 

@@ -6,6 +6,7 @@ use std::time::Duration;
 use duke_resp::Frame;
 use tokio::sync::Mutex;
 use tokio::time::timeout;
+use tracing::debug;
 
 use crate::link::{Link, LinkError, orphan};
 use crate::settings::Server;
@@ -53,6 +54,20 @@ impl KeptLink {
             kept.insert(link).order(words).await
         });
         obeyed.await.unwrap_or(Err(LinkError::Closed))
+    }
+
+    /// The running server's value of a directive.
+    pub(crate) async fn setting(&self, name: &str) -> Option<String> {
+        let reply = self.order(&["CONFIG", "GET", name]).await.ok()?;
+        String::from_utf8(reply.as_array()?.last()?.as_text()?.to_vec()).ok()
+    }
+
+    /// Returns whether the server accepted the value.
+    pub(crate) async fn set(&self, name: &str, value: &str) -> bool {
+        let reply = self.order(&["CONFIG", "SET", name, value]).await;
+        reply
+            .inspect_err(|error| debug!(name, %error, "cannot set a directive"))
+            .is_ok()
     }
 }
 

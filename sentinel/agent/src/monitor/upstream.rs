@@ -125,9 +125,10 @@ impl Upstream {
 
     /// All servers of a group have the same.
     async fn heartbeat_seconds(&self) -> Option<u64> {
-        let question = ["CONFIG", "GET", "repl-ping-replica-period"];
-        let reply = self.server.order(&question).await.ok()?;
-        let value = reply.as_array()?.last()?.as_text()?;
-        str::from_utf8(value).ok()?.parse().ok()
+        self.server
+            .setting("repl-ping-replica-period")
+            .await?
+            .parse()
+            .ok()
     }
 }

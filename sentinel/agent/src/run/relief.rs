@@ -1,20 +1,25 @@
-//! Relieves a server that nears its memory limit, by commands: delays writes, disconnects a lagging replica, and reduces
-//! fragmentation. The guard in the supervisor measures the container, and has the last resorts.
+//! Keeps a server within its memory limit by commands: schedules its forks, delays writes, sizes the clients' share, disconnects
+//! a lagging replica, and reduces fragmentation. The guard in the supervisor measures the container, and has the last resorts.
 
+mod clients;
+mod forks;
 mod fragmentation;
 mod pauses;
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 use tracing::debug;
 
+use self::clients::Clients;
+pub(super) use self::forks::Forks;
 use self::fragmentation::Fragmentation;
 pub(super) use self::pauses::Pauses;
-use crate::link::{LinkError, attribute, field, kept::KeptLink};
+use crate::link::{attribute, field, kept::KeptLink};
 use crate::status::{Kind, Status};
-use crate::supervisor::{Activity, Reading, Supervisor};
+use crate::supervisor::{Reading, Supervisor};
 
 /// The shortest and the longest interval between two looks at the server.
 const PERIOD: Duration = Duration::from_millis(50);
@@ -23,9 +28,14 @@ const IDLE_PERIOD: Duration = Duration::from_secs(1);
 const LAG_MAX: u64 = 3;
 /// A replica that is less far behind, in bytes, has caught up.
 const CAUGHT_UP: u64 = 1 << 20;
-/// How long after its full sync a replica counts as catching up.
-const CATCH_UP: Duration = Duration::from_secs(30);
-const INFO: [&str; 5] = ["INFO", "server", "memory", "persistence", "replication"];
+const INFO: [&str; 6] = [
+    "INFO",
+    "server",
+    "clients",
+    "memory",
+    "persistence",
+    "replication",
+];
 
 /// A reply to [`INFO`].
 #[derive(Clone, Copy, Debug)]
@@ -36,6 +46,14 @@ impl Info<'_> {
         field(self.0, name)
             .and_then(|it| it.parse().ok())
             .unwrap_or(0)
+    }
+
+    fn is_master(self) -> bool {
+        field(self.0, "role") == Some("master")
+    }
+
+    fn has_fork(self) -> bool {
+        self.number("rdb_bgsave_in_progress") + self.number("aof_rewrite_in_progress") > 0
     }
 
     /// What counts against `maxmemory`.
@@ -76,6 +94,8 @@ pub(super) struct Relief {
     pub(super) server: Arc<KeptLink>,
     pub(super) supervisor: Arc<Supervisor>,
     pub(super) status: Arc<Status>,
+    /// The latest reply to [`INFO`].
+    pub(super) info: watch::Sender<String>,
 }
 
 impl Relief {
@@ -83,8 +103,7 @@ impl Relief {
         let memory = &self.supervisor.memory;
         let mut readings = memory.reading.subscribe();
         let (mut fragmentation, mut is_syncing) = (Fragmentation::default(), false);
-        let (mut prepared, mut synced, mut was_busy) = (None, None, false);
-        let mut may_pause = None;
+        let (mut clients, mut prepared, mut was_busy) = (Clients::default(), None, false);
         loop {
             let reply = self.server.order(&INFO).await.ok();
             let text = reply.as_ref().and_then(|it| it.as_text());
@@ -93,36 +112,21 @@ impl Relief {
                 continue;
             };
             let reading = *readings.borrow_and_update();
-            if may_pause != Some(true) {
-                let is_safe = memory.is_measured() && !pauses::hangs_clients(info.0);
-                may_pause = self.may_pause(is_safe).await.or(may_pause);
-            }
-            let gauges = &self.status.memory;
-            gauges.set(info.counted(), info.number("maxmemory"), reading.limit);
-            if let Some(may_pause) = may_pause {
-                gauges.set_can_pace(may_pause);
-            }
+            is_syncing = info.is_syncing(is_syncing);
+            self.report(info, reading, is_syncing).await;
             let run_id = field(info.0, "run_id").map(str::to_owned);
             if reading.limit > 0 && prepared != run_id && self.prepare(info, reading).await {
                 prepared = run_id;
             }
-            is_syncing = info.is_syncing(is_syncing);
+            clients.adjust(self, info, reading.limit).await;
             let is_fragmented = fragmentation.relieve(self, info, reading.limit).await;
-            if info.number("master_sync_in_progress") > 0 {
-                synced = Some(Instant::now());
-            }
-            let is_replica = field(info.0, "role") != Some("master");
-            memory.set_activity(Activity {
-                needs_pacing: is_syncing || is_fragmented,
-                is_catching_up: is_replica && synced.is_some_and(|it| it.elapsed() < CATCH_UP),
-                fork_progress: info.fork_progress(),
-            });
+            memory.activity().is_fragmented = is_fragmented;
             if reading.is_exhausted && info.replica_buffers() > reading.limit / 64 {
                 self.disconnect_replica(reading.limit / 64).await;
             }
             let is_busy = reading.has_fork || is_syncing || reading.is_exhausted;
             // The buffers of this work would take the room of the next fork.
-            if std::mem::replace(&mut was_busy, is_busy) && !is_busy && reading.is_near() {
+            if std::mem::replace(&mut was_busy, is_busy) && !is_busy && reading.is_near {
                 self.purge().await;
             }
             sleep(PERIOD).await;
@@ -132,16 +136,21 @@ impl Relief {
         }
     }
 
-    /// Whether the agent can pause writes, or `None` if the server is busy. A pause of no length changes no other pause.
-    async fn may_pause(&self, is_safe: bool) -> Option<bool> {
-        if !is_safe {
-            return Some(false);
-        }
-        match self.server.order(&["CLIENT", "PAUSE", "0", "WRITE"]).await {
-            Ok(_) => Some(true),
-            Err(LinkError::Refused(error)) if error.starts_with("NOPERM") => Some(false),
-            Err(_) => None,
-        }
+    /// Passes what the server has reported on to the guard, the metrics and the schedule of forks.
+    async fn report(&self, info: Info<'_>, reading: Reading, is_syncing: bool) {
+        let (memory, gauges) = (&self.supervisor.memory, &self.status.memory);
+        let (reported, survives_pauses) = (Instant::now(), !pauses::hangs_clients(info.0));
+        gauges.set(info.counted(), info.number("maxmemory"), reading.limit);
+        gauges.set_can_pace(memory.is_measured() && survives_pauses);
+        let mut server = pauses::Master::Own(&self.server);
+        let is_migrating = reading.is_near && server.is_migrating(info.0).await;
+        let mut activity = memory.activity();
+        activity.reported = Some(reported.into_std());
+        activity.is_master = info.is_master();
+        activity.is_syncing = is_syncing;
+        activity.fork_progress = info.fork_progress();
+        activity.may_pause = survives_pauses && !is_migrating;
+        self.info.send_modify(|it| info.0.clone_into(it));
     }
 
     /// Keeps a replica from holding more than one copy of the data in a full sync, unless there is room for two. Returns
@@ -161,14 +170,7 @@ impl Relief {
     /// Sets a directive, unless the server's configuration has it. Returns whether the server accepted it.
     async fn set_default(&self, name: &str, value: &str) -> bool {
         let is_configured = matches!(self.supervisor.directive(name), Ok(Some(_)));
-        !is_configured && self.set(name, value).await
-    }
-
-    async fn set(&self, name: &str, value: &str) -> bool {
-        let reply = self.server.order(&["CONFIG", "SET", name, value]).await;
-        reply
-            .inspect_err(|error| debug!(name, %error, "cannot set a directive"))
-            .is_ok()
+        !is_configured && self.server.set(name, value).await
     }
 
     /// Disconnects the replica that is furthest behind, by more than `least` bytes, before its buffer gets the master killed.

@@ -1,12 +1,16 @@
 //! How full the server is, and for how long the agent has delayed writes.
 
+use std::collections::VecDeque;
 use std::sync::atomic::AtomicU64;
 use std::sync::{Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use prometheus_client::metrics::{counter::Counter, gauge::Gauge};
 use prometheus_client::registry::Registry;
 use serde_json::{Value, json};
+
+const RECENT: Duration = Duration::from_hours(1);
+const MINUTE: Duration = Duration::from_mins(1);
 
 #[derive(Debug, Default)]
 pub(crate) struct MemoryStatus {
@@ -16,6 +20,8 @@ pub(crate) struct MemoryStatus {
     delayed: Counter<f64, AtomicU64>,
     /// `None` until the server has reported its version.
     can_pace: Mutex<Option<bool>>,
+    /// The delays of the last [`RECENT`], summed up for each minute in which one began.
+    recent: Mutex<VecDeque<(Instant, Duration)>>,
 }
 
 impl MemoryStatus {
@@ -54,11 +60,28 @@ impl MemoryStatus {
 
     pub(crate) fn add_delay(&self, time: Duration) {
         self.delayed.inc_by(time.as_secs_f64());
+        let mut recent = self.recent();
+        match recent.back_mut().filter(|(at, _)| at.elapsed() < MINUTE) {
+            Some((_, sum)) => *sum += time,
+            None => recent.push_back((Instant::now(), time)),
+        }
     }
 
     /// The field `pacing` of `/status`.
     pub(super) fn pacing(&self) -> Value {
-        json!({ "possible": *self.can_pace(), "delayedSeconds": self.delayed.get() })
+        let recent = self.recent();
+        json!({
+            "possible": *self.can_pace(),
+            "delayedSeconds": self.delayed.get(),
+            "lastHourSeconds": recent.iter().map(|(_, time)| time.as_secs_f64()).sum::<f64>(),
+            "lastHourMinutes": recent.len(),
+        })
+    }
+
+    fn recent(&self) -> MutexGuard<'_, VecDeque<(Instant, Duration)>> {
+        let mut recent = self.recent.lock().unwrap_or_else(PoisonError::into_inner);
+        recent.retain(|(at, _)| at.elapsed() < RECENT);
+        recent
     }
 
     fn can_pace(&self) -> MutexGuard<'_, Option<bool>> {

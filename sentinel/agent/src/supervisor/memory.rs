@@ -8,8 +8,8 @@ mod pace;
 mod policy;
 
 use std::path::Path;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 use std::{env, io, thread};
 
@@ -25,6 +25,8 @@ use crate::status::{Kind, Status};
 
 /// How often a container without a limit is checked for one. An in-place resize can add it.
 const UNLIMITED_PERIOD: Duration = Duration::from_secs(2);
+/// How often a suspension checks whether the fork has ended.
+const SUSPENSION_STEP: Duration = Duration::from_millis(2);
 
 /// The environment that has jemalloc split a large free block for small allocations, unless the container has its own.
 ///
@@ -38,33 +40,40 @@ pub(super) fn allocator_settings() -> impl Iterator<Item = (&'static str, &'stat
 
 /// What the guard has measured and decided, for the tasks that send commands to the server.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 pub(crate) struct Reading {
     /// The limit in bytes, or 0.
     pub(crate) limit: u64,
-    /// The used mebibytes, if that is near the limit. A change of it is a reason to look at the server.
+    /// The used mebibytes. A change of them is a reason to look at the server.
     used: u64,
+    pub(crate) is_near: bool,
+    /// Known only near the limit.
     pub(crate) has_fork: bool,
-    /// The end of the latest delay of writes, which may have passed. `None` while writes are not paced.
-    pub(crate) delayed_until: Option<Instant>,
+    /// The end of the master's latest pause, which may have passed. `None` while pauses are not used.
+    pub(crate) paused_until: Option<Instant>,
+    /// Whether the replica is to apply no writes until its fork ends.
+    pub(crate) lags: bool,
     /// Whether the limit is all but reached without a fork.
     pub(crate) is_exhausted: bool,
 }
 
-impl Reading {
-    pub(crate) const fn is_near(self) -> bool {
-        self.used > 0
-    }
-}
-
-/// What the server reports of work that takes memory for a time.
+/// What the server reports of work that takes memory for a time, and how it may be slowed.
 #[derive(Clone, Copy, Debug, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 pub(crate) struct Activity {
-    /// Whether writes are paced without a fork too, so that a full sync or defragmentation can end.
-    pub(crate) needs_pacing: bool,
-    /// Whether a replica may still be applying the writes that its master buffered during a full sync. No delay slows those.
-    pub(crate) is_catching_up: bool,
+    /// When the server reported this.
+    pub(crate) reported: Option<Instant>,
+    pub(crate) is_master: bool,
+    /// Whether the server buffers writes for a replica in a full sync.
+    pub(crate) is_syncing: bool,
+    /// Whether the server needs time to defragment.
+    pub(crate) is_fragmented: bool,
     /// The share of its work that the fork has done.
     pub(crate) fork_progress: f64,
+    /// Whether `CLIENT PAUSE` does no harm on this server.
+    pub(crate) may_pause: bool,
+    /// Whether the master's agent lets this replica lag.
+    pub(crate) may_lag: bool,
 }
 
 #[derive(Debug)]
@@ -79,21 +88,35 @@ pub(crate) struct Memory {
     status: Arc<Status>,
 }
 
+/// When the guard kills the server. It stops forks and sheds clients in any case.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(super) enum Kill {
+    Never,
+    /// Just before the kernel would.
+    AtLimit,
+    /// While the server replays an AOF that the agent can shorten.
+    Early,
+}
+
 /// The guard of one run of the server.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct Guard {
-    may_kill: AtomicBool,
-    has_killed: AtomicBool,
+    kill: Mutex<Kill>,
+    killed: OnceLock<Kill>,
 }
 
 impl Guard {
-    /// Whether the guard may kill the server. It stops forks and sheds clients either way.
-    pub(super) fn allow_kill(&self, may_kill: bool) {
-        self.may_kill.store(may_kill, Ordering::SeqCst);
+    pub(super) fn allow(&self, kill: Kill) {
+        *self.kill() = kill;
     }
 
-    pub(super) fn has_killed(&self) -> bool {
-        self.has_killed.load(Ordering::SeqCst)
+    /// The rule by which the guard has killed the server.
+    pub(super) fn killed(&self) -> Option<Kill> {
+        self.killed.get().copied()
+    }
+
+    fn kill(&self) -> MutexGuard<'_, Kill> {
+        self.kill.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -117,11 +140,13 @@ impl Memory {
         self.cgroup.is_some()
     }
 
-    pub(crate) fn set_activity(&self, activity: Activity) {
-        *self.activity() = activity;
+    /// Whether reaching the limit would kill the container.
+    pub(super) fn has_fatal_limit(&self) -> bool {
+        let cgroup = self.cgroup.as_ref();
+        cgroup.is_some_and(|it| it.usage().is_some() && it.is_limit_fatal())
     }
 
-    fn activity(&self) -> MutexGuard<'_, Activity> {
+    pub(crate) fn activity(&self) -> MutexGuard<'_, Activity> {
         self.activity.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -134,8 +159,11 @@ impl Memory {
     }
 
     /// Guards `server` until it has exited.
-    pub(super) fn guard(self: Arc<Self>, server: Child) -> io::Result<Arc<Guard>> {
-        let guard = Arc::<Guard>::default();
+    pub(super) fn guard(self: Arc<Self>, server: Child, kill: Kill) -> io::Result<Arc<Guard>> {
+        let guard = Arc::new(Guard {
+            kill: Mutex::new(kill),
+            killed: OnceLock::new(),
+        });
         let shared = Arc::clone(&guard);
         let thread = thread::Builder::new().name("memory".to_owned());
         thread.spawn(move || self.watch(&server, &shared))?;
@@ -148,7 +176,7 @@ impl Memory {
         };
         let (mut policy, start) = (Policy::default(), Instant::now());
         let mut pause = Duration::ZERO;
-        while !guard.has_killed() {
+        while guard.killed().is_none() {
             thread::sleep(pause);
             if !server.has_processes() {
                 return;
@@ -175,43 +203,53 @@ impl Memory {
             let pid = fork.map(|it| it.pid.as_raw_pid());
             let resident = family.as_ref().map_or(0, |it| it.resident_bytes);
             let (now, activity) = (start.elapsed(), *self.activity());
-            let action = policy.decide(now, usage, pid, resident);
-            let action = action.or_else(|| policy.postpone(now, usage, activity));
-            let delayed_until = policy.pace(now, usage, activity);
+            let action = policy.decide(now, usage, pid, resident, activity.may_lag);
+            let answered = activity.reported.unwrap_or(start).duration_since(start);
+            let brakes = policy.brake(now, usage, activity, answered);
             pause = policy.pause(usage);
             self.publish(Reading {
                 limit: usage.limit,
-                used: if policy::is_near(usage) {
-                    usage.used >> 20
-                } else {
-                    0
-                },
+                used: usage.used >> 20,
+                is_near: policy::is_near(usage),
                 has_fork: fork.is_some(),
-                delayed_until: delayed_until.map(|it| start + it),
+                paused_until: brakes.paused_until.map(|it| start + it),
+                lags: brakes.lags,
                 is_exhausted: fork.is_none() && policy::is_exhausted(usage),
             });
-            match (action, fork) {
-                (Some(Action::StopFork), Some(fork)) => self.stop(fork, usage, activity),
-                (Some(Action::KillServer), _)
-                    if guard.may_kill.load(Ordering::SeqCst) && cgroup.is_limit_fatal() =>
-                {
-                    guard.has_killed.store(true, Ordering::SeqCst);
-                    server.signal_group(Signal::KILL);
+            let kill = *guard.kill();
+            let must_kill = match kill {
+                Kill::Never => false,
+                Kill::AtLimit => action == Some(Action::KillServer) && cgroup.is_limit_fatal(),
+                Kill::Early => policy::is_too_full_to_load(usage),
+            };
+            if must_kill {
+                guard.killed.get_or_init(|| kill);
+                server.signal_group(Signal::KILL);
+                if kill == Kill::AtLimit {
                     self.record(Kind::OutOfMemory, "killed the server", usage);
                 }
-                _ => {}
+            } else if let Some((action, fork)) = action.zip(fork) {
+                self.stop(fork, action, usage);
+            } else if let Some((family, end)) = family.zip(brakes.suspended_until) {
+                suspend(&family, start + end);
+                if activity.is_master && brakes.paused_until.is_none() {
+                    self.status
+                        .memory
+                        .add_delay(start.elapsed().saturating_sub(now));
+                }
+                pause = Duration::ZERO;
             }
         }
     }
 
-    fn stop(&self, fork: &Process, usage: Usage, activity: Activity) {
+    fn stop(&self, fork: &Process, action: Action, usage: Usage) {
         if !fork.is_alive() {
             return;
         }
         // The server does not count SIGUSR1 as a failed save, so it keeps accepting writes.
         fork.signal(Signal::USR1);
-        if activity.is_catching_up {
-            info!("stopped a fork until the replica has caught up with its master");
+        if action == Action::EndLag {
+            info!("stopped a fork, because the group needs this replica in sync");
         } else {
             let action = "stopped a snapshot, AOF rewrite, full sync or other fork";
             self.record(Kind::ForkStopped, action, usage);
@@ -234,5 +272,13 @@ impl Memory {
     fn has_new_kill(&self) -> bool {
         let kills = self.cgroup.as_ref().and_then(Cgroup::oom_kills);
         kills.is_some_and(|kills| self.kills.swap(kills, Ordering::Relaxed) < kills)
+    }
+}
+
+/// Stops the server's process until the `end`, or until its fork has finished. The fork keeps running.
+fn suspend(family: &Family, end: Instant) {
+    let _suspension = family.server.suspend();
+    while Instant::now() < end && family.fork.as_ref().is_none_or(Process::is_alive) {
+        thread::sleep(SUSPENSION_STEP);
     }
 }

@@ -62,9 +62,10 @@ impl Stat {
     }
 }
 
-/// The server's size and its fork, whatever that is for. A server has one fork at a time.
+/// The server and its fork, whatever that is for. A server has one fork at a time.
 #[derive(Debug)]
 pub(super) struct Family {
+    pub(super) server: Process,
     pub(super) resident_bytes: u64,
     /// Includes a fork that is exiting, until its memory is free.
     pub(super) fork: Option<Process>,
@@ -77,25 +78,22 @@ impl Family {
             let process = Process::open(entry.file_name().to_str()?.parse().ok()?, group)?;
             Some((process.stat().filter(|it| it.state != 'Z')?, process))
         };
-        let members: Vec<_> = fs::read_dir("/proc")
+        let mut members: Vec<_> = fs::read_dir("/proc")
             .ok()?
             .flatten()
             .filter_map(member)
             .collect();
         let is_fork = |stat: &Stat| stat.flags & PF_FORKNOEXEC != 0;
-        let servers = members
-            .iter()
-            .filter(|(stat, _)| stat.threads > 1 && !is_fork(stat));
-        let (stat, server) = servers.max_by_key(|(stat, _)| stat.resident_pages)?;
-        let (pid, resident_bytes) = (
-            server.pid.as_raw_pid(),
-            (stat.resident_pages * page_size()) as u64,
-        );
+        let stats = members.iter().map(|(stat, _)| stat).enumerate();
+        let servers = stats.filter(|(_, stat)| stat.threads > 1 && !is_fork(stat));
+        let (index, _) = servers.max_by_key(|(_, stat)| stat.resident_pages)?;
+        let (stat, server) = members.swap_remove(index);
         let fork = members
             .into_iter()
-            .find(|(stat, _)| is_fork(stat) && stat.parent == pid);
+            .find(|(stat, _)| is_fork(stat) && stat.parent == server.pid.as_raw_pid());
         Some(Self {
-            resident_bytes,
+            server,
+            resident_bytes: (stat.resident_pages * page_size()) as u64,
             fork: fork.map(|(_, process)| process),
         })
     }

@@ -22,7 +22,7 @@ use crate::{Folder, Server};
 const AGENT_PORT: u16 = 26381;
 /// The rights that the operator grants.
 const AGENT_RIGHTS: &str = "+ping +info +role +config|get +config|set +client|kill +client|list +client|pause +acl|list +acl|setuser \
-    +client|no-evict +script|flush +bgsave +cluster|nodes +cluster|meet +cluster|replicate +cluster|forget";
+    +client|no-evict +script|flush +bgsave +cluster|info +cluster|nodes +cluster|meet +cluster|replicate +cluster|forget";
 const DUKE_RIGHTS: &str = "+ping +info +multi +exec +client|kill +client|setname +client|pause +client|unpause +client|no-evict \
     +bgsave +config|get +config|set +cluster|nodes +cluster|failover +cluster|forget +cluster|addslotsrange \
     +cluster|delslotsrange +cluster|bumpepoch +cluster|replicate";

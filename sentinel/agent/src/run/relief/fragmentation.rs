@@ -59,7 +59,7 @@ impl Fragmentation {
         if lasting >= DEFRAGMENT && self.is_defragmenting.is_none() {
             self.is_defragmenting = Some(defragment(relief).await);
         } else if lasting < RELIEVED && self.is_defragmenting.take() == Some(true) {
-            relief.set("activedefrag", "no").await;
+            relief.server.set("activedefrag", "no").await;
         }
         self.adjust_max_memory(relief, info.number("maxmemory"), lasting)
             .await;
@@ -72,7 +72,7 @@ impl Fragmentation {
         let configured = remembered.unwrap_or(present);
         let desired = lowered(configured, level).unwrap_or(configured);
         self.configured = remembered;
-        if desired == present || !relief.set("maxmemory", &desired.to_string()).await {
+        if desired == present || !relief.server.set("maxmemory", &desired.to_string()).await {
             return;
         }
         self.configured = (desired != configured).then_some(configured);

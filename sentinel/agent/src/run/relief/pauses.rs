@@ -1,16 +1,16 @@
-//! Delays writes for as long as the guard asks, by short pauses of the master.
+//! Carries out the guard's pauses: short ones of the master, which delay writes, and that of a replica which lags.
 //!
 //! A pause only expires. `CLIENT UNPAUSE` would also end the pause of a switchover or a fence, and lose acknowledged writes.
 //!
-//! A replica pauses its master too. Its own pause would turn copied pages into unapplied writes, which take memory as well and
-//! are lost if the master dies. Only a server that replicates from outside the group pauses itself.
+//! A paused replica discards the writes that it has not applied when its master dies. It therefore lags only while the master's
+//! agent allows that, and otherwise pauses the master.
 
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep, sleep_until, timeout};
-use tracing::debug;
+use tracing::{debug, info};
 
 use crate::dukes::Dukes;
 use crate::link::kept::{KeptLink, PATIENCE};
@@ -26,6 +26,11 @@ const RENEWAL: Duration = Duration::from_millis(10);
 /// For how long writes wait again right after a delay, while the guard measures what the waiting ones have used.
 const STEP: Duration = Duration::from_millis(4);
 const RETRY: Duration = Duration::from_millis(100);
+/// The pause of a replica that lags, and its renewal. If it expired during the fork, the whole lag would copy pages at once.
+const LAG_PAUSE: Duration = Duration::from_millis(250);
+const LAG_RENEWAL: Duration = Duration::from_millis(25);
+/// A replica that has lagged for longer is unready.
+const LAG_READY: Duration = Duration::from_secs(1);
 /// The first release of each affected Valkey series that resumes a pipelining client after a pause.
 const VALKEY_FIXES: [(&str, u32); 2] = [("9.0.", 6), ("9.1.", 2)];
 
@@ -39,7 +44,7 @@ pub(in crate::run) struct Pauses {
 }
 
 /// The server at which writes enter the group.
-enum Master<'a> {
+pub(super) enum Master<'a> {
     Own(&'a KeptLink),
     Other(Link),
 }
@@ -74,15 +79,50 @@ impl Master<'_> {
         if matches!(self, Self::Other(_)) && field(&info, "role") != Some("master") {
             return Err(LinkError::Closed);
         }
-        Ok(!hangs_clients(&info))
+        Ok(!hangs_clients(&info) && !self.is_migrating(&info).await)
+    }
+
+    /// Whether the server of this `INFO` exports or imports slots. Redis cancels that at any `CLIENT PAUSE`, and Valkey does not.
+    pub(super) async fn is_migrating(&mut self, info: &str) -> bool {
+        if field(info, "redis_mode") != Some("cluster") {
+            return false;
+        }
+        let cluster = self.order(&["CLUSTER", "INFO"]).await.unwrap_or_default();
+        field(&cluster, "cluster_slot_migration_active_tasks").is_some_and(|it| it != "0")
     }
 }
 
 impl Pauses {
     pub(in crate::run) async fn run(&self, memory: &Memory) -> ! {
+        tokio::select! {
+            never = self.pause_master(memory) => never,
+            never = self.lag(memory) => never,
+        }
+    }
+
+    async fn lag(&self, memory: &Memory) -> ! {
         let mut readings = memory.reading.subscribe();
         loop {
-            drop(readings.wait_for(|it| it.delayed_until.is_some()).await);
+            drop(readings.wait_for(|it| it.lags).await);
+            info!("the replica applies no writes until its fork has ended");
+            let (began, mut server) = (Instant::now(), Master::Own(&self.server));
+            while readings.borrow().lags {
+                if !self.monitor.knowledge().is_master()
+                    && let Err(error) = server.pause(LAG_PAUSE).await
+                {
+                    debug!(%error, "cannot pause the replica");
+                }
+                self.monitor.set_lagging(began.elapsed() > LAG_READY);
+                sleep(LAG_RENEWAL).await;
+            }
+            self.monitor.set_lagging(false);
+        }
+    }
+
+    async fn pause_master(&self, memory: &Memory) -> ! {
+        let mut readings = memory.reading.subscribe();
+        loop {
+            drop(readings.wait_for(|it| it.paused_until.is_some()).await);
             let role = self.monitor.knowledge().is_master();
             tokio::select! {
                 () = self.monitor.wait_until(|it| it.is_master() != role) => {}
@@ -97,19 +137,27 @@ impl Pauses {
     /// Carries out the guard's delays until pacing ends.
     async fn delay_writes(&self, memory: &Memory) -> Result<(), LinkError> {
         let mut master = self.master().await?;
-        let may_pause = master.may_pause().await?;
         let mut readings = memory.reading.subscribe();
         let left = |reading: &Reading| {
-            let end = Instant::from_std(reading.delayed_until.filter(|_| may_pause)?);
+            let end = Instant::from_std(reading.paused_until?);
             end.checked_duration_since(Instant::now())
         };
         let current = || *memory.reading.borrow();
+        let mut checked = None;
         loop {
-            let is_due = |it: &Reading| it.delayed_until.is_none() || left(it).is_some();
+            let is_due = |it: &Reading| it.paused_until.is_none() || left(it).is_some();
             let due = readings.wait_for(is_due).await.map(|it| *it);
-            let Some(due) = due.ok().filter(|it| it.delayed_until.is_some()) else {
+            let Some(due) = due.ok().filter(|it| it.paused_until.is_some()) else {
                 return Ok(());
             };
+            // The pause after the previous delay has had the same check.
+            if checked.is_none_or(|it: Instant| it.elapsed() > RENEWAL)
+                && !master.may_pause().await?
+            {
+                return Err(LinkError::Refused(
+                    "a pause would harm the server".to_owned(),
+                ));
+            }
             // A later delay does not extend this one, so that waiting writes run between the two.
             let (began, mut end) = (Instant::now(), Instant::now());
             while let Some(time) = left(&due).min(left(&current())) {
@@ -119,7 +167,7 @@ impl Pauses {
             master.resume_at(end).await?;
             // A pipelining client could use megabytes before the guard's next delay arrives.
             end = master.pause(STEP).await?;
-            master.may_pause().await?;
+            checked = master.may_pause().await?.then(Instant::now);
             sleep_until(end - STEP / 2).await;
             if left(&current()).is_none() {
                 master.resume_at(end).await?;
@@ -141,12 +189,7 @@ impl Pauses {
             let link = Link::connect_to_peer(&self.settings, tls, host).await?;
             link.log_in(&self.settings.users).await
         });
-        match entered.await {
-            Ok(link) => Ok(Master::Other(link)),
-            // A mover does not know the agent.
-            Err(error @ LinkError::Refused(_)) if !error.is_full() => Ok(own),
-            Err(error) => Err(error),
-        }
+        entered.await.map(Master::Other)
     }
 }
 

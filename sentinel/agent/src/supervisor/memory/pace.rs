@@ -18,6 +18,8 @@ const MIB: f64 = 1_048_576.0;
 const UNPACED_SHARE: f64 = 0.75;
 /// The share of the free memory that is handed out at once.
 const FIRST_SHARE: f64 = 0.2;
+/// The share of the rest that a replica gets when it begins to lag. A lag grows slowly, and rarely needs more.
+const LAG_SHARE: f64 = 0.6;
 /// The assumed speed of work that has reported no progress, in used bytes per second.
 const ASSUMED_SPEED: f64 = 160.0 * MIB;
 /// The seconds that such work is assumed to take beyond that. A fork first reports its progress after a second.
@@ -42,8 +44,9 @@ const DELAY_FIRST: f64 = 0.04;
 const DELAY_SHORT: f64 = 0.08;
 /// The weight of the latest burst in that average.
 const BURST_WEIGHT: f64 = 0.25;
-/// The longest delay, in seconds. It is below the default timeouts of client libraries.
-const DELAY_MAX: f64 = 1.0;
+/// The longest delay, in seconds. It is below the shortest default timeout of a client library, redis-rb's second.
+/// With less, the writes between two delays would use up the memory of a slow fork.
+const DELAY_MAX: f64 = 0.75;
 
 /// How far the expected end of work is trusted.
 #[derive(Clone, Copy, Debug)]
@@ -141,6 +144,12 @@ impl Pace {
         self.line = used - rate * delay;
         self.delayed_until = Some(now + delay);
         Some(Duration::from_secs_f64(delay))
+    }
+
+    /// Hands out more memory at once, for a replica that lags instead of taking the delay that was just returned.
+    pub(super) fn advance(&mut self) {
+        self.line += (self.ceiling - self.line).max(0.0) * LAG_SHARE;
+        (self.delayed_until, self.average) = (None, None);
     }
 
     /// For how long the work has been paced.

@@ -19,15 +19,20 @@ const WINDOW: Duration = Duration::from_millis(200);
 const KILL_MARGIN_MIN: u64 = 2 * MIB;
 const KILL_MARGIN_MAX: u64 = 32 * MIB;
 const FORK_MARGIN_MIN: u64 = 16 * MIB;
-/// For how long writes wait after a fork is stopped. The time doubles with each stop in a row.
-const HOLD_MIN: Duration = Duration::from_millis(64);
-const HOLD_MAX: Duration = Duration::from_secs(1);
+/// If memory grows by more than this during a delay, the pause does not hold the writes.
+const LEAK_MAX: u64 = 2 * MIB;
+/// A suspension ends when the server's last answer is this old, so that its clients and the Dukes get theirs in time.
+const SILENCE_MAX: Duration = Duration::from_millis(300);
+/// A replica holds the writes of its lag three times while it applies them: as input, and twice as its AOF buffer grows.
+const LAG_COPIES: u64 = 3;
 /// Two replicas in a full sync can fill this much.
 const SOCKETS_MIN: u64 = 8 * MIB;
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Action {
     StopFork,
+    /// Stops the fork of a replica that may no longer lag.
+    EndLag,
     KillServer,
 }
 
@@ -38,7 +43,28 @@ struct Fork {
     baseline: u64,
     /// The anonymous bytes when it was first seen.
     anonymous: u64,
+    /// The used bytes when the replica began to lag.
+    lag_began: Option<u64>,
     is_stopped: bool,
+}
+
+impl Fork {
+    /// The bytes that are used now, or while the replica applies its lag after the fork, if that is more.
+    fn peak(&self, usage: Usage) -> u64 {
+        let lag = self.lag_began.map_or(0, |it| usage.used.saturating_sub(it));
+        usage.used.max(self.baseline + LAG_COPIES * lag)
+    }
+}
+
+/// How the server's memory is kept from growing. Times count from the guard's start.
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+pub(super) struct Brakes {
+    /// The end of the master's latest pause, which may have passed. `None` while pauses are not used.
+    pub(super) paused_until: Option<Duration>,
+    /// Until when the server's process is to be stopped.
+    pub(super) suspended_until: Option<Duration>,
+    /// Whether the replica applies no writes.
+    pub(super) lags: bool,
 }
 
 /// The pacing of one fork, or of the time between two.
@@ -59,10 +85,11 @@ pub(super) struct Policy {
     pacing: Option<Pacing>,
     /// How long the next fork is expected to take: as long as the last one ran, or twice as long if that was stopped.
     fork_length: Duration,
-    /// The length and the end of the delay after the last stop of a fork. A replica that lags applies its pending writes
-    /// meanwhile, which no delay slows and which would stop each new fork too.
-    hold: Duration,
-    held_until: Duration,
+    /// Whether memory grew during a pause since the last complete fork. The server keeps reading from a paused client, so a
+    /// bulk load fills its input buffer until the server disconnects it.
+    pauses_leak: bool,
+    /// Whether a replica had to give up its lag since the last complete fork.
+    lag_was_withdrawn: bool,
 }
 
 impl Policy {
@@ -72,7 +99,7 @@ impl Policy {
             .recent
             .back()
             .is_none_or(|(_, used)| usage.used > *used);
-        is_near(usage) && (has_grown || self.fork.is_some())
+        self.fork.is_some() || (is_near(usage) && has_grown)
     }
 
     /// Leaves out copy-on-write near the limit. That is a reason to stop the fork, not to shed clients.
@@ -94,6 +121,7 @@ impl Policy {
         usage: Usage,
         fork: Option<i32>,
         resident: u64,
+        may_lag: bool,
     ) -> Option<Action> {
         let previous = self.recent.back().map_or(usage.used, |(_, used)| *used);
         while self
@@ -108,26 +136,31 @@ impl Policy {
         // What the present growth would add while the scheduler keeps the guard waiting.
         let overshoot = (usage.used.saturating_sub(oldest) / 8).min(kill_margin_max(usage.limit));
 
-        if let Some(ended) = self.fork.take_if(|it| Some(it.pid) != fork) {
-            self.hold = if ended.is_stopped {
-                (2 * self.hold).clamp(HOLD_MIN, HOLD_MAX)
-            } else {
-                Duration::ZERO
-            };
-            self.held_until = now + self.hold;
+        let ended = self.fork.take_if(|it| Some(it.pid) != fork);
+        if ended.is_some_and(|it| !it.is_stopped) {
+            (self.pauses_leak, self.lag_was_withdrawn) = (false, false);
         }
         if let Some(pid) = fork {
             let fork = self.fork.get_or_insert_with(|| Fork {
                 pid,
                 baseline: previous.min(usage.used),
                 anonymous: usage.anonymous,
+                lag_began: None,
                 is_stopped: false,
             });
-            let is_due = !fork.is_stopped
-                && usage.used + overshoot > fork_threshold(fork.baseline, usage.limit);
+            // A later application of the lag would copy pages while the fork runs.
+            let is_withdrawn = fork.lag_began.is_some() && !may_lag;
+            let is_full = fork.peak(usage) + overshoot > fork_threshold(fork.baseline, usage.limit);
+            let is_due = !fork.is_stopped && (is_full || is_withdrawn);
+            self.lag_was_withdrawn |= is_withdrawn;
             fork.is_stopped |= is_due;
             // The server may fit once its fork is gone.
-            return is_due.then_some(Action::StopFork);
+            let action = if is_full {
+                Action::StopFork
+            } else {
+                Action::EndLag
+            };
+            return is_due.then_some(action);
         }
         let margin = (KILL_MARGIN_MIN + overshoot).min(kill_margin_max(usage.limit));
         // Otherwise another process in the cgroup is the cause.
@@ -135,70 +168,78 @@ impl Policy {
         (usage.free() < margin && usage.used > previous && is_largest).then_some(Action::KillServer)
     }
 
-    /// Stops the fork of a replica early if delays have no effect yet. A replica rewrites its AOF right after a full sync,
-    /// and repeats that until it succeeds. A fork that began with most of its memory used would delay writes for long.
-    pub(super) fn postpone(
+    /// Follows [`Self::decide`]. `answered` is when the server last answered the agent.
+    pub(super) fn brake(
         &mut self,
         now: Duration,
         usage: Usage,
         activity: Activity,
-    ) -> Option<Action> {
-        let (fork, pacing) = self.fork.as_mut().zip(self.pacing.as_ref())?;
-        let room = usage.limit.saturating_sub(fork.baseline);
-        let is_due = activity.is_catching_up
-            && !fork.is_stopped
-            && pacing.fork == Some(fork.pid)
-            && now < pacing.delayed_until
-            && usage.used > pacing.used_at_delay + room / 8;
-        fork.is_stopped |= is_due;
-        is_due.then_some(Action::StopFork)
+        answered: Duration,
+    ) -> Brakes {
+        let Some((delayed_until, has_leaked)) = self.delay(now, usage, activity) else {
+            return Brakes::default();
+        };
+        let lags = self.fork.as_ref().is_some_and(|it| it.lag_began.is_some());
+        self.pauses_leak |= has_leaked && !lags;
+        // A master passes a full sync on from its fork, so that each suspension would make the fork longer.
+        let avoids_pauses = self.pauses_leak && activity.is_master && !activity.is_syncing;
+        let pauses = activity.may_pause && !avoids_pauses;
+        let end = delayed_until.min(answered + SILENCE_MAX);
+        Brakes {
+            paused_until: pauses.then_some(delayed_until),
+            suspended_until: (now < end && (has_leaked || !pauses)).then_some(end),
+            lags,
+        }
     }
 
-    /// Follows [`Self::decide`]. Returns the end of the latest delay, or `None` if writes are not paced.
-    pub(super) fn pace(
+    /// The end of the latest delay, and whether memory has grown despite it. `None` if writes are not paced.
+    fn delay(
         &mut self,
         now: Duration,
         usage: Usage,
         activity: Activity,
-    ) -> Option<Duration> {
-        let fork = self.fork.as_ref();
-        let pid = fork.map(|it| it.pid);
-        let is_needed = is_near(usage) && (fork.is_some() || activity.needs_pacing);
+    ) -> Option<(Duration, bool)> {
+        let pid = self.fork.as_ref().map(|it| it.pid);
+        let needs_pacing = activity.is_syncing || activity.is_fragmented;
+        let is_needed = pid.is_some() || (needs_pacing && is_near(usage));
         self.pacing.take_if(|it| !is_needed || it.fork != pid);
         if !is_needed {
-            return (now < self.held_until).then_some(self.held_until);
+            return None;
         }
         let sample = Sample {
             at: now,
-            used: usage.used,
-            progress: fork.map_or(0.0, |_| activity.fork_progress),
+            used: self.fork.as_ref().map_or(usage.used, |it| it.peak(usage)),
+            progress: pid.map_or(0.0, |_| activity.fork_progress),
         };
         let pacing = self.pacing.get_or_insert_with(|| {
-            let limit = usage.limit;
-            let (used, least, stop) = fork.map_or_else(
-                || (usage.used, Duration::ZERO, exhausted(limit)),
-                |it| {
-                    (
-                        it.baseline,
-                        self.fork_length,
-                        fork_threshold(it.baseline, limit),
-                    )
-                },
-            );
+            let fork = self.fork.as_ref();
+            let first = Sample {
+                used: fork.map_or(usage.used, |it| it.baseline),
+                ..sample
+            };
+            let least = fork.map_or(Duration::ZERO, |_| self.fork_length);
+            let stop = fork_threshold(fork.map_or(0, |it| it.baseline), usage.limit);
             Pacing {
                 fork: pid,
-                pace: Pace::new(Sample { used, ..sample }, least, stop, limit),
+                pace: Pace::new(first, least, stop, usage.limit),
                 delayed_until: Duration::ZERO,
-                used_at_delay: used,
+                used_at_delay: usage.used,
             }
         });
-        if let Some(delay) = pacing.pace.delay(sample) {
-            (pacing.delayed_until, pacing.used_at_delay) = (now + delay, usage.used);
-        }
-        if let Some(fork) = fork {
+        let mut delay = pacing.pace.delay(sample);
+        if let Some(fork) = &mut self.fork {
+            let may_lag = activity.may_lag && !self.lag_was_withdrawn && !fork.is_stopped;
+            if may_lag && fork.lag_began.is_none() && delay.take().is_some() {
+                fork.lag_began = Some(usage.used);
+                pacing.pace.advance();
+            }
             self.fork_length = pacing.pace.elapsed() * (1 + u32::from(fork.is_stopped));
         }
-        Some(pacing.delayed_until.max(self.held_until))
+        if let Some(delay) = delay {
+            (pacing.delayed_until, pacing.used_at_delay) = (now + delay, usage.used);
+        }
+        let has_leaked = now < pacing.delayed_until && usage.used > pacing.used_at_delay + LEAK_MAX;
+        Some((pacing.delayed_until, has_leaked))
     }
 
     /// The time until the next sample: too short to use up the free memory, or what pacing has handed out of it.
@@ -216,11 +257,12 @@ pub(super) fn is_near(usage: Usage) -> bool {
 }
 
 pub(super) fn is_exhausted(usage: Usage) -> bool {
-    usage.used > exhausted(usage.limit)
+    usage.used > fork_threshold(0, usage.limit)
 }
 
-fn exhausted(limit: u64) -> u64 {
-    fork_threshold(0, limit)
+/// Whether to stop the replay of an AOF. It fills the margin within milliseconds, and has to leave the server room to run.
+pub(super) fn is_too_full_to_load(usage: Usage) -> bool {
+    usage.free() < 2 * fork_margin(usage.limit).min(usage.limit / 16)
 }
 
 /// Pressure begins when sockets hold more than is free, in the last quarter of the limit. It ends well short of that.

@@ -113,11 +113,11 @@ fn a_server_with_room_or_few_writes_is_not_delayed() {
 }
 
 #[test]
-fn a_stalled_fork_reaches_the_limit_and_no_delay_exceeds_a_second() {
+fn a_stalled_fork_reaches_the_limit_and_no_delay_reaches_a_second() {
     for (demand, stall) in [(40, 0), (4000, 0), (40, 5000)] {
         let outcome = stalling_fork(420, 600_000, demand, stall);
         assert!(outcome.stopped.is_some_and(|it| it < 80_000), "{outcome:?}");
-        assert!(outcome.longest <= Duration::from_secs(1), "{outcome:?}");
+        assert!(outcome.longest <= Duration::from_millis(750), "{outcome:?}");
     }
 }
 
@@ -147,5 +147,5 @@ fn a_container_that_is_full_already_still_takes_writes() {
     let mut pace = Pace::new(sample(0, LIMIT), Duration::ZERO, STOP, LIMIT);
     assert_eq!(pace.delay(sample(1, LIMIT + (1 << 19))), None);
     let delays = [(2, 20), (3, 40)].map(|(at, more)| pace.delay(sample(at, LIMIT + (more << 20))));
-    assert_eq!(delays, [40, 1000].map(|it| Some(Duration::from_millis(it))));
+    assert_eq!(delays, [40, 750].map(|it| Some(Duration::from_millis(it))));
 }

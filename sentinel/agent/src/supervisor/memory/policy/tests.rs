@@ -13,6 +13,14 @@ fn usage(used: u64, sockets: u64) -> Usage {
     }
 }
 
+fn master() -> Activity {
+    Activity {
+        is_master: true,
+        may_pause: true,
+        ..Activity::default()
+    }
+}
+
 /// The actions for samples that are `step` milliseconds apart, each with the used MiB that caused it. A fork of 0 is none.
 fn actions(step: u64, samples: &[u64], forks: &[i32], resident: u64) -> Vec<(u64, Action)> {
     let (mut policy, mut now) = (Policy::default(), Duration::ZERO);
@@ -21,7 +29,7 @@ fn actions(step: u64, samples: &[u64], forks: &[i32], resident: u64) -> Vec<(u64
         let fork = forks.get(index).copied().filter(|it| *it != 0);
         Some((
             *used,
-            policy.decide(now, usage(*used, 0), fork, resident * MIB)?,
+            policy.decide(now, usage(*used, 0), fork, resident * MIB, false)?,
         ))
     };
     samples.iter().enumerate().filter_map(decide).collect()
@@ -144,7 +152,7 @@ fn the_guard_works_harder_near_the_limit() {
 #[test]
 fn a_growing_fork_causes_no_socket_pressure() {
     let mut policy = Policy::default();
-    policy.decide(Duration::ZERO, usage(210, 25), Some(7), 0);
+    policy.decide(Duration::ZERO, usage(210, 25), Some(7), 0, false);
     let pressure = [25, 50]
         .map(|sockets| has_socket_pressure(policy.without_fork(usage(235, sockets)), false));
     assert_eq!(pressure, [false, true]);
@@ -154,14 +162,14 @@ fn a_growing_fork_causes_no_socket_pressure() {
 fn the_processes_of_an_idle_server_are_not_listed() {
     for (fork, used, expected) in [(None, 220, false), (None, 221, true), (Some(7), 220, true)] {
         let mut policy = Policy::default();
-        policy.decide(Duration::ZERO, usage(220, 0), fork, 0);
+        policy.decide(Duration::ZERO, usage(220, 0), fork, 0, false);
         assert_eq!(policy.needs_processes(usage(used, 0)), expected);
     }
 }
 
 #[test]
 fn writes_are_paced_only_while_work_takes_memory_near_the_limit() {
-    for (name, used, fork, needs_pacing, expected) in [
+    for (name, used, fork, is_syncing, expected) in [
         ("a fork", [200, 220], Some(7), false, Some(true)),
         (
             "a fork with few writes",
@@ -170,19 +178,21 @@ fn writes_are_paced_only_while_work_takes_memory_near_the_limit() {
             false,
             Some(false),
         ),
-        ("a fork with room", [100, 160], Some(7), false, None),
+        ("a fork with room", [100, 160], Some(7), false, Some(false)),
         ("a full sync", [200, 220], None, true, Some(true)),
         ("growing data", [200, 220], None, false, None),
     ] {
         let activity = Activity {
-            needs_pacing,
-            ..Activity::default()
+            is_syncing,
+            ..master()
         };
         let (mut policy, mut now, mut delayed_until) = (Policy::default(), Duration::ZERO, None);
         for used in used {
             now += Duration::from_millis(10);
-            policy.decide(now, usage(used, 0), fork, 0);
-            delayed_until = policy.pace(now, usage(used, 0), activity);
+            policy.decide(now, usage(used, 0), fork, 0, false);
+            delayed_until = policy
+                .brake(now, usage(used, 0), activity, now)
+                .paused_until;
         }
         assert_eq!(delayed_until.map(|it| it > now), expected, "{name}");
     }
@@ -200,8 +210,11 @@ fn a_fork_is_paced_for_the_length_of_the_last_one() {
         let mut policy = Policy::default();
         let mut sample = |millisecond, used, fork| {
             let now = Duration::from_millis(millisecond);
-            policy.decide(now, usage(used, 0), fork, 0);
-            policy.pace(now, usage(used, 0), Activity::default()) > Some(now)
+            policy.decide(now, usage(used, 0), fork, 0, false);
+            policy
+                .brake(now, usage(used, 0), master(), now)
+                .paused_until
+                > Some(now)
         };
         sample(0, 200, Some(7));
         sample(seconds * 1000, 200, Some(7));
@@ -216,39 +229,132 @@ fn a_fork_is_paced_for_the_length_of_the_last_one() {
     }
 }
 
-#[test]
-fn writes_wait_longer_after_each_stopped_fork_in_a_row() {
-    let (mut policy, mut now) = (Policy::default(), Duration::ZERO);
-    let holds = [245, 245, 245, 245, 245, 245, 210, 245].map(|peak| {
-        let mut delayed_until = None;
-        for (used, fork) in [(200, Some(7)), (peak, Some(7)), (200, None)] {
-            now += Duration::from_secs(2);
-            policy.decide(now, usage(used, 0), fork, 0);
-            delayed_until = policy.pace(now, usage(used, 0), Activity::default());
-        }
-        delayed_until.map_or(0, |it| it.saturating_sub(now).as_millis())
-    });
-    assert_eq!(holds, [64, 128, 256, 512, 1000, 1000, 0, 64]);
+/// The last decision for samples that are ten milliseconds apart, of a fork that began at 200 MiB.
+fn braked(policy: &mut Policy, samples: &[u64], activity: Activity) -> (Option<Action>, Brakes) {
+    let (mut last, mut now) = (
+        None,
+        policy.recent.back().map(|it| it.0).unwrap_or_default(),
+    );
+    for used in samples {
+        now += Duration::from_millis(10);
+        let action = policy.decide(now, usage(*used, 0), Some(7), 0, activity.may_lag);
+        last = Some((action, policy.brake(now, usage(*used, 0), activity, now)));
+    }
+    last.unwrap()
 }
 
 #[test]
-fn a_replica_postpones_its_fork_while_memory_grows_despite_a_delay() {
-    for (is_catching_up, last, expected) in [
-        (true, 222, Some(StopFork)),
-        (true, 214, None),
-        (false, 222, None),
+fn the_server_is_suspended_where_a_pause_does_harm_or_does_not_hold() {
+    let (migrating, syncing) = (
+        Activity {
+            may_pause: false,
+            ..master()
+        },
+        Activity {
+            is_syncing: true,
+            ..master()
+        },
+    );
+    let replica = Activity {
+        is_master: false,
+        ..master()
+    };
+    for (name, samples, activity, expected) in [
+        ("the pause holds", [200, 212, 213], master(), (true, false)),
+        (
+            "a slot migration",
+            [200, 212, 212],
+            migrating,
+            (false, true),
+        ),
+        ("a bulk load", [200, 212, 215], master(), (false, true)),
+        (
+            "the same in a full sync",
+            [200, 212, 215],
+            syncing,
+            (true, true),
+        ),
+        (
+            "a replica that catches up",
+            [200, 212, 215],
+            replica,
+            (true, true),
+        ),
     ] {
-        let activity = Activity {
-            is_catching_up,
-            ..Activity::default()
-        };
-        let (mut policy, mut now, mut action) = (Policy::default(), Duration::ZERO, None);
-        for used in [200, 212, last] {
-            now += Duration::from_millis(10);
-            policy.decide(now, usage(used, 0), Some(7), 0);
-            action = policy.postpone(now, usage(used, 0), activity);
-            policy.pace(now, usage(used, 0), activity);
-        }
-        assert_eq!(action, expected, "{last} MiB");
+        let (_, brakes) = braked(&mut Policy::default(), &samples, activity);
+        let found = (
+            brakes.paused_until.is_some(),
+            brakes.suspended_until.is_some(),
+        );
+        assert_eq!(found, expected, "{name}");
     }
+}
+
+#[test]
+fn a_server_that_has_not_answered_for_long_is_not_suspended() {
+    let activity = Activity {
+        may_pause: false,
+        ..master()
+    };
+    for (answered, expected) in [(1000, Some(1040)), (720, Some(1020)), (600, None)] {
+        let (mut policy, now) = (Policy::default(), Duration::from_secs(1));
+        let mut brakes = Brakes::default();
+        for used in [200, 220] {
+            policy.decide(now, usage(used, 0), Some(7), 0, false);
+            brakes = policy.brake(
+                now,
+                usage(used, 0),
+                activity,
+                Duration::from_millis(answered),
+            );
+        }
+        assert_eq!(brakes.suspended_until, expected.map(Duration::from_millis));
+    }
+}
+
+#[test]
+fn a_spare_replica_lags_instead_of_pausing_the_master_until_its_lag_fills_the_memory() {
+    let spare = Activity {
+        is_master: false,
+        may_lag: true,
+        ..master()
+    };
+    for (last, is_delayed, expected) in [
+        (215, false, None),
+        (222, true, None),
+        (226, true, Some(StopFork)),
+    ] {
+        let (action, brakes) = braked(&mut Policy::default(), &[200, 212, last], spare);
+        let found = (
+            brakes.lags,
+            brakes.paused_until > Some(Duration::ZERO),
+            action,
+        );
+        assert_eq!(found, (true, is_delayed, expected), "{last} MiB");
+    }
+    let (_, brakes) = braked(&mut Policy::default(), &[200, 202], spare);
+    assert!(!brakes.lags, "a fork with room needs no lag");
+}
+
+#[test]
+fn a_replica_that_is_needed_stops_its_fork_and_does_not_lag_in_the_next() {
+    let needed = Activity {
+        is_master: false,
+        ..master()
+    };
+    let spare = Activity {
+        may_lag: true,
+        ..needed
+    };
+    let mut policy = Policy::default();
+    braked(&mut policy, &[200, 212], spare);
+    assert_eq!(braked(&mut policy, &[212], needed).0, Some(Action::EndLag));
+    let now = Duration::from_secs(1);
+    policy.decide(now, usage(200, 0), None, 0, true);
+    policy.brake(now, usage(200, 0), spare, now);
+    let (_, brakes) = braked(&mut policy, &[200, 212], spare);
+    assert!(
+        !brakes.lags && brakes.paused_until > Some(now),
+        "{brakes:?}"
+    );
 }

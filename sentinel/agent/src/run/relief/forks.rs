@@ -1,0 +1,188 @@
+//! Starts the server's AOF rewrites and default snapshots when it has the group's turn, and holds that turn during any fork.
+//!
+//! All servers of a group receive the same writes, so their own triggers would make them fork together. The agent takes the
+//! rewrites over unless the configuration schedules them. It only anticipates snapshots.
+
+mod schedule;
+
+use std::fs;
+use std::time::{Duration, SystemTime};
+
+use tokio::time::{Instant, sleep, timeout};
+use tracing::{info, warn};
+
+use self::schedule::{Need, Rewrites};
+use super::{Info, Relief};
+use crate::link::{LinkError, field};
+use crate::peers::Peers;
+use crate::settings::Settings;
+use crate::status::turns::{Request, TURN, Turn};
+
+const PERIOD: Duration = Duration::from_millis(200);
+/// How often the agent compares the server's configuration with its own changes.
+const CONFIGURATION_PERIOD: Duration = Duration::from_secs(5);
+const PERCENTAGE: &str = "auto-aof-rewrite-percentage";
+const SERVER_DEFAULT: &str = "100";
+/// A growth that no AOF reaches. The operator recognises this value, and does not revert it.
+const TAKEN_OVER: &str = "1000026381";
+
+#[derive(Debug)]
+pub(in crate::run) struct Forks {
+    pub(in crate::run) settings: Settings,
+    pub(in crate::run) peers: Peers,
+    /// The kubelet may limit an `emptyDir` to less than the free space of its file system.
+    pub(in crate::run) is_ephemeral: bool,
+}
+
+/// What the agent knows of one process of the server.
+#[derive(Debug, Default)]
+struct Process {
+    id: u64,
+    configured: Option<Instant>,
+    rewrites: Rewrites,
+    schedules_rewrites: bool,
+    /// Whether the agent's user may not run `BGREWRITEAOF`.
+    is_denied: bool,
+    has_default_snapshots: bool,
+    /// The replicas that the group should have, or 0 if the agent is not told.
+    replicas: usize,
+}
+
+impl Forks {
+    pub(in crate::run) async fn run(&self, relief: &Relief) -> ! {
+        let (mut reports, mut process) = (relief.info.subscribe(), Process::default());
+        let (memory, mut answered) = (&relief.supervisor.memory, Instant::now());
+        loop {
+            let has_news = timeout(TURN / 4, reports.changed()).await.is_ok();
+            let text = reports.borrow_and_update().clone();
+            let info = Info(&text);
+            if has_news {
+                self.observe(relief, info, &mut process).await;
+            }
+            let is_running = info.has_fork() || memory.reading.borrow().has_fork;
+            if is_running {
+                let turn = self.request(relief, info, true).await;
+                answered = turn.map_or(answered, |_| Instant::now());
+                let mut activity = memory.activity();
+                let is_allowed = turn
+                    .map_or(activity.may_lag && answered.elapsed() < TURN / 2, |it| {
+                        it == Turn::Spare
+                    });
+                activity.may_lag = is_allowed && activity.may_pause && !info.is_master();
+            } else {
+                memory.activity().may_lag = false;
+            }
+            if has_news && let Some((command, need)) = self.due(relief, info, &mut process) {
+                // A master that has no agent, such as the mover of a standby, gives no turns.
+                let turn = self.request(relief, info, false).await;
+                if turn != Some(Turn::Denied) || need == Need::Urgent {
+                    start(relief, command, &mut process).await;
+                    reports.mark_unchanged();
+                }
+            }
+            if is_running {
+                sleep(PERIOD).await;
+            }
+        }
+    }
+
+    async fn observe(&self, relief: &Relief, info: Info<'_>, process: &mut Process) {
+        let id = info.number("process_id");
+        if process.id != id {
+            *process = Process {
+                id,
+                ..Process::default()
+            };
+        }
+        if process
+            .configured
+            .is_none_or(|it| it.elapsed() > CONFIGURATION_PERIOD)
+        {
+            process.configured = Some(Instant::now());
+            self.configure(relief, info, process).await;
+        }
+        let activity = *relief.supervisor.memory.activity();
+        let is_busy = info.has_fork() || activity.is_syncing;
+        let mut turns = relief.status.turns();
+        turns.observe(info.0, is_busy, process.replicas, Instant::now());
+    }
+
+    /// Takes the rewrites over, or gives them back.
+    async fn configure(&self, relief: &Relief, info: Info<'_>, process: &mut Process) {
+        let Relief {
+            server, supervisor, ..
+        } = relief;
+        let followers = self.settings.followers.as_ref().map(fs::read_to_string);
+        let replicas = followers.and_then(|it| it.ok()?.trim().parse().ok());
+        process.replicas = replicas.unwrap_or(0);
+        if info.number("aof_enabled") == 0 {
+            let points = server.setting("save").await;
+            process.has_default_snapshots = points.as_deref() == Some(schedule::SAVE_POINTS);
+            return;
+        }
+        let (Some(present), Ok(configured), Ok(least)) = (
+            server.setting(PERCENTAGE).await,
+            supervisor.directive(PERCENTAGE),
+            supervisor.directive("auto-aof-rewrite-min-size"),
+        ) else {
+            return;
+        };
+        let is_free = configured.is_none() && least.is_none() && !process.is_denied;
+        process.schedules_rewrites = match present.as_str() {
+            SERVER_DEFAULT if is_free => server.set(PERCENTAGE, TAKEN_OVER).await,
+            TAKEN_OVER if !is_free => {
+                let value = configured.as_deref().unwrap_or(SERVER_DEFAULT);
+                !server.set(PERCENTAGE, value).await
+            }
+            other => other == TAKEN_OVER,
+        };
+    }
+
+    fn due(
+        &self,
+        relief: &Relief,
+        info: Info<'_>,
+        process: &mut Process,
+    ) -> Option<(&'static str, Need)> {
+        if info.number("aof_enabled") == 0 {
+            let is_due =
+                process.has_default_snapshots && schedule::is_snapshot_due(info, SystemTime::now());
+            return is_due.then_some(("BGSAVE", Need::Due));
+        }
+        let disk = relief.status.disk().filter(|_| !self.is_ephemeral);
+        let available = disk.map(|it| it.available);
+        let need = process.rewrites.need(info, available, Instant::now())?;
+        process.schedules_rewrites.then_some(("BGREWRITEAOF", need))
+    }
+
+    /// `None` if the master's agent does not answer.
+    async fn request(&self, relief: &Relief, info: Info<'_>, is_running: bool) -> Option<Turn> {
+        let host = self.settings.announce_ip;
+        let request = Request { host, is_running };
+        if info.is_master() {
+            // The master's own fork never lags, and must not keep a replica's from doing so.
+            let request = |_| relief.status.turns().request(request, Instant::now());
+            return Some(is_running).filter(|it| !it).map(request);
+        }
+        if field(info.0, "master_link_status") != Some("up") {
+            return Some(Turn::Denied);
+        }
+        let master = field(info.0, "master_host")?.parse().ok()?;
+        let parameters = request.parameters();
+        let page = Box::pin(self.peers.query(master, "/fork-turn", &parameters));
+        Turn::parse(&page.await?)
+    }
+}
+
+async fn start(relief: &Relief, command: &str, process: &mut Process) {
+    process.rewrites.attempt(Instant::now());
+    match relief.server.order(&[command]).await {
+        Ok(_) => info!(command, "started a fork"),
+        Err(error) => {
+            warn!(command, %error, "cannot start a fork");
+            if matches!(error, LinkError::Refused(text) if text.starts_with("NOPERM")) {
+                (process.is_denied, process.configured) = (true, None);
+            }
+        }
+    }
+}
