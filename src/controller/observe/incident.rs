@@ -58,11 +58,15 @@ pub(crate) struct Page {
     pacing: Option<Pacing>,
 }
 
-/// Whether the agent can delay writes while a fork runs short of memory.
-#[derive(Clone, Copy, Debug, Deserialize)]
+/// Whether the agent can delay writes while a fork runs short of memory, and how much it has.
+#[derive(Clone, Copy, Debug, Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
 struct Pacing {
     /// `None` until the agent knows the server's version.
     possible: Option<bool>,
+    last_hour_seconds: f64,
+    /// In how many separate minutes.
+    last_hour_minutes: u32,
 }
 
 /// The file system of the data directory.
@@ -154,6 +158,13 @@ impl Incidents {
     pub(crate) fn paces(&self, pod: &DataPod) -> Option<bool> {
         let (_, page) = self.0.get(&pod.facts.uid)?.answer.as_ref()?;
         page.pacing.map_or(Some(false), |it| it.possible)
+    }
+
+    /// Whether a pod's agent has delayed writes several times within the last hour, and for seconds in all.
+    pub(crate) fn delays_often(&self, pod: &DataPod) -> bool {
+        let answer = self.0.get(&pod.facts.uid).and_then(|it| it.answer.as_ref());
+        let pacing = answer.and_then(|(_, page)| page.pacing);
+        pacing.is_some_and(|it| it.last_hour_minutes >= 3 && it.last_hour_seconds >= 5.0)
     }
 
     /// The latest incident of these kinds in a pod, with the agent's description, unless it is older than `max_age`.

@@ -18,7 +18,10 @@ use duke_core::settings::Durability;
 
 use super::settings::outcome::Settings;
 use crate::{
-    api::{Reason, directive::value::OURS},
+    api::{
+        Reason,
+        directive::value::{OURS, SAVE_AT_SHUTDOWN},
+    },
     controller::{
         observe::{DataPod, MainContainer},
         plan::input::view::GroupView,
@@ -353,7 +356,8 @@ fn risky_lines(text: &str) -> impl Iterator<Item = &str> {
             "tracking-table-max-keys",
         ];
         let is_derived = (sizes.contains(&name) && size.unwrap_or(value).parse::<u64>().is_ok())
-            || [DISKLESS_LOAD, NO_COMPRESSION].contains(&(name, value));
+            || [DISKLESS_LOAD, NO_COMPRESSION].contains(&(name, value))
+            || (name == "save" && [SAVE_AT_SHUTDOWN, "\"\""].contains(&value));
         !(line.starts_with('#') || is_derived || OURS.contains(&(name, value)))
     })
 }

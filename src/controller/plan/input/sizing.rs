@@ -140,13 +140,19 @@ impl Request {
 
 /// Whether a server that has a `present` value needs no request for the `desired` one.
 ///
-/// The agent may have lowered `maxmemory` against fragmentation. It marks such a value with an extra byte, and restores the
-/// configured one itself.
+/// The agent may have lowered `maxmemory` against fragmentation, or fitted `maxmemory-clients` to the data and the connections.
+/// It marks such a size with an extra byte, and restores the configured one itself. The same holds for the default trigger of AOF
+/// rewrites, which it replaces with its own schedule.
 pub(crate) fn is_applied(directive: &str, desired: &str, present: &str) -> bool {
     let sizes = size(desired).zip(size(present));
-    let is_lowered =
-        sizes.is_some_and(|(desired, present)| present < desired && present % MIB == 1);
-    is_same(directive, desired, present) || (directive == MAX_MEMORY && is_lowered)
+    let marked = sizes.filter(|(_, present)| present % MIB == 1);
+    is_same(directive, desired, present)
+        || match directive {
+            MAX_MEMORY => marked.is_some_and(|(desired, present)| present < desired),
+            CLIENTS => marked.is_some(),
+            "auto-aof-rewrite-percentage" => (desired, present) == ("100", "1000026381"),
+            _ => false,
+        }
 }
 
 fn disk_limit(data: &Data) -> Option<u64> {

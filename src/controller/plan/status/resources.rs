@@ -28,6 +28,9 @@ const LOW_PERCENT: u64 = 85;
 /// Replaces [`LOW_PERCENT`] once reported, so that the condition does not flap.
 const STILL_LOW_PERCENT: u64 = 80;
 
+/// The servers' default of `maxclients`.
+const MAX_CLIENTS: u64 = 10_000;
+
 type Finding = Option<(Reason, String)>;
 
 /// Whether the servers have memory, connections and disk space left.
@@ -67,6 +70,7 @@ pub(super) fn findings(
         .or_else(|| Some(warning(Reason::MemoryLow, memory_low(now, sizing)?)))
         .or_else(|| Some(warning(Reason::DiskLow, disk::low(now, state)?)));
     let of_clients = clients(now, sizing, state)
+        .or_else(|| delays(now, sizing, state))
         .map(|(reason, message)| Verdict::new(ConditionType::MemorySafe, false, reason, message));
     of_space.into_iter().chain(of_clients).collect()
 }
@@ -101,6 +105,16 @@ fn connections(now: &GroupView<'_>, state: &ReconcileState) -> Finding {
         .live
         .split(' ')
         .any(|it| it == "maxclients");
+    // The agent lowers the default, which is the only way for a server to have less without a directive.
+    let most = pod.answer.given().map(|it| it.usage.max_connections);
+    if !is_set && pod.facts.memory_limit.is_some() && most.is_some_and(|it| it < MAX_CLIENTS) {
+        let message = format!(
+            "{} refuses new connections, because its memory limit has no room for their buffers; close connections, or {}",
+            pod.facts.name,
+            remedy::more_memory(now.desired)
+        );
+        return Some((reason, message));
+    }
     let place = if is_set {
         ""
     } else {
@@ -252,6 +266,25 @@ fn clients(
         );
         (Reason::ClientsDisconnected, message)
     })
+}
+
+/// A fork that may copy every page needs no delays, so the advice is twice the limit for the same data.
+fn delays(now: &GroupView<'_>, sizing: &Sizing, state: &ReconcileState) -> Finding {
+    let mut pods = now.observed.data.iter();
+    let pod = pods.find(|it| state.observations.incidents.delays_often(it))?;
+    let is_cache = pod.answer.given()?.usage.evicts_any_key();
+    let share = if is_cache && sizing.derives_max_memory() {
+        ". Keep the cache from growing with it: set spec.pipeline.memory.maxMemoryPercent to 40"
+    } else {
+        ""
+    };
+    let message = format!(
+        "forks have delayed writes several times within the last hour, because the data leaves them little memory. They need \
+         no delays with a limit of {}; {}{share}",
+        mebibytes(2 * pod.facts.memory_limit?),
+        remedy::more_memory(now.desired),
+    );
+    Some((Reason::WritesDelayed, message))
 }
 
 fn unprotected(now: &GroupView<'_>, sizing: &Sizing) -> Finding {

@@ -222,6 +222,8 @@ reasons! {
     NoClientLimit: Itself, Warning, "Clients' buffers have no limit", Caution("Set [`clientsPercent`](overload.md#client-memory)");
     ClientsDisconnected: Itself, Warning, "The master disconnected clients at a buffer limit recently",
         Caution("Fix the client, or [raise the limit](overload.md#client-memory)");
+    WritesDelayed: Itself, Warning, "Forks have [delayed writes](sizing.md#near-the-limit) several times within the last hour",
+        Caution("Raise the memory limit to the size in the message");
     MemoryLow: Itself, Warning, "The master cannot evict, and has reached 85% of `maxmemory`",
         Caution("See the [runbook](runbooks/PipelineMemoryIsLow.md)");
     DiskLow: Itself, Warning, "A data directory or its node's disk is [almost full](overload.md#disk-space)",

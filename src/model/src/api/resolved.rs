@@ -228,8 +228,8 @@ pub struct Data {
 }
 
 impl Data {
-    /// The custom directives that a running server takes, each once, with its whole value: what to
-    /// `CONFIG SET`.
+    /// The custom directives that a running server takes and the [save points](Self::save_points), each once, with its whole
+    /// value: what to `CONFIG SET`.
     #[must_use]
     pub fn live(&self) -> BTreeMap<String, String> {
         let mut live = BTreeMap::<String, String>::new();
@@ -259,7 +259,31 @@ impl Data {
         if let Some(limits) = live.get_mut("client-output-buffer-limit") {
             *limits = directive::value::all_classes(limits);
         }
+        if let Some(points) = self.save_points() {
+            live.insert("save".to_owned(), points.to_owned());
+        }
         live
+    }
+
+    /// The value of `save` where periodic snapshots would protect nothing: beside an AOF, and for a cache without a PVC.
+    /// `None` if the spec or the container's command may decide it.
+    #[must_use]
+    pub fn save_points(&self) -> Option<&'static str> {
+        let last = |name: &str| {
+            let line = self.custom.iter().rfind(|it| it.name == name);
+            line.map(|it| it.value.to_ascii_lowercase())
+        };
+        let command = &self.container.command;
+        let is_direct = command.first().is_some_and(|it| it.ends_with("-server"));
+        let is_option = |word: &String| word.contains("--save") || word.contains("--appendonly");
+        if last("save").is_some() || !is_direct || command.iter().any(is_option) {
+            return None;
+        }
+        if last("appendonly").is_some_and(|it| it == "yes") {
+            return Some(directive::value::SAVE_AT_SHUTDOWN);
+        }
+        let is_cache = last("maxmemory-policy").is_some_and(|it| it.starts_with("allkeys-"));
+        (is_cache && matches!(self.storage, Storage::EmptyDir(_))).then_some("")
     }
 
     /// Whether a server that is stopped in order finds its data again: it has a volume of its own,

@@ -269,7 +269,12 @@ fn directives(data: &Data, role: &str) -> String {
     let ours = OURS
         .iter()
         .filter(|(name, _)| !is_custom(name))
-        .map(|(name, value)| format!("{name} {value}\n"));
+        .map(
+            |(name, value)| match data.save_points().filter(|_| *name == "save") {
+                Some("") => "save \"\"\n".to_owned(),
+                points => format!("{name} {}\n", points.unwrap_or(value)),
+            },
+        );
     let title = "# From the spec.\n".to_owned();
     let title = (!data.custom.is_empty()).then_some(title);
     let custom = data

@@ -151,7 +151,7 @@ const KEY_LISTING: &str = "+cluster|countkeysinslot +cluster|getkeysinslot +clus
 fn added_rights(user: &str) -> String {
     let rights = match user {
         access::CLIENT_USER => return format!(" {} {KEY_LISTING}", rights::CLUSTER_CLIENT),
-        "agent" => " +cluster|nodes +cluster|meet +cluster|replicate +cluster|forget",
+        "agent" => " +cluster|info +cluster|nodes +cluster|meet +cluster|replicate +cluster|forget",
         "duke" => {
             " +cluster|nodes +cluster|failover +cluster|forget +cluster|addslotsrange \
              +cluster|delslotsrange +cluster|bumpepoch +cluster|replicate +config|get +config|set"

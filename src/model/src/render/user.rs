@@ -66,9 +66,9 @@ const EXPORTER_RIGHTS: &str = "+info +config|get +client|setname +slowlog|get \
 /// having it leave its address to the agent for a while, and its clients come again; and holding the writes of a
 /// master that nobody stands by any more; finding Dukes to whom no Service leads among the clients; asking whether it
 /// encrypts, to do the same, and how often its master is to be heard; passing changed passwords on; flushing an oversized
-/// script cache; repeating a failed snapshot; and returning unused memory to the kernel.
+/// script cache; starting snapshots and AOF rewrites; and returning unused memory to the kernel.
 const AGENT_RIGHTS: &str = "+ping +info +role +config|get +config|set +client|kill +client|list +client|pause \
-     +acl|list +acl|setuser +client|no-evict +script|flush +bgsave +memory|purge";
+     +acl|list +acl|setuser +client|no-evict +script|flush +bgsave +bgrewriteaof +memory|purge";
 
 /// The servers' users as an ACL file: the group's own, and those of applications by their names.
 #[must_use]

@@ -27,6 +27,10 @@ const NODE_DISK: u64 = 100 << 30;
 pub(super) enum Incident {
     OutOfMemory,
     ForkStopped,
+    /// The agent reports this under `pacing`.
+    WritesDelayed,
+    /// The agent has lowered `maxclients` to the number of connections.
+    NoRoomForClients,
     ClientDisconnected,
     OutputBufferOverrun,
     DiskFull,
@@ -73,11 +77,11 @@ impl Cluster {
     pub(super) fn resource(&self, incident: Incident) -> Option<u64> {
         let pod = self.master()?;
         Some(match incident {
-            Incident::OutOfMemory | Incident::ForkStopped => {
+            Incident::OutOfMemory | Incident::ForkStopped | Incident::WritesDelayed => {
                 (pod.facts.memory_limit?).saturating_sub(setting(pod, "maxmemory")?)
             }
             Incident::ClientDisconnected => setting(pod, "maxmemory-clients")?,
-            Incident::OutputBufferOverrun => pod.facts.memory_limit?,
+            Incident::OutputBufferOverrun | Incident::NoRoomForClients => pod.facts.memory_limit?,
             Incident::DiskFull => self.disk(pod),
         })
     }
@@ -116,6 +120,9 @@ impl Load {
         usage.counted = usage.dataset;
         usage.connections = self.connections;
         usage.max_connections = setting(pod, "maxclients").unwrap_or(10_000);
+        if let Some(Incident::NoRoomForClients) = self.present_incident(cluster) {
+            (usage.connections, usage.max_connections) = (2000, 2000);
+        }
         let is_older = cluster
             .master()
             .is_some_and(|it| version(pod) < version(it));
@@ -148,11 +155,15 @@ impl World {
                 continue;
             };
             let incident = load.present_incident(cluster);
+            let delays = 9 * u8::from(matches!(incident, Some(Incident::WritesDelayed)));
+            let pacing =
+                json!({ "possible": false, "lastHourSeconds": delays, "lastHourMinutes": delays });
             let incident = incident.map(|it| json!({ "kind": format!("{it:?}"), "ageSeconds": 1 }));
             let total = cluster.disk(pod);
             let disk =
                 json!({ "totalBytes": total, "availableBytes": total.saturating_sub(load.files) });
-            let page = json!({ "incidents": Vec::from_iter(incident), "disk": disk });
+            let page =
+                json!({ "incidents": Vec::from_iter(incident), "disk": disk, "pacing": pacing });
             let page = serde_json::from_value(page).unwrap();
             let incidents = &mut self.scene.state.observations.incidents;
             incidents.record(observed_pod, Some(page), observed.at);

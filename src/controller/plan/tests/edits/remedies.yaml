@@ -107,6 +107,10 @@
   groups: [Plain, Shard]
   cause: [edit: { pipeline: { config: { maxmemory: 120000000 } } }]
   remedies: [[follow: raise], [follow: lower]]
+- reason: WritesDelayed
+  spec: { pipeline: { memory: { clientsPercent: 12 } } }
+  cause: [incident: WritesDelayed]
+  remedies: [[follow: raise]]
 - reason: NoMaxMemory
   cause: [edit: { pipeline: { memory: { maxMemoryPercent: 0 } } }]
   remedies: [[follow: remove]]
@@ -125,6 +129,9 @@
   spec: { pipeline: { config: { maxclients: 100 } } }
   cause: [connections: 100]
   remedies: [[says: close idle connections, connections: 50], [follow: raise]]
+- reason: ConnectionsExhausted
+  cause: [incident: NoRoomForClients]
+  remedies: [[follow: raise]]
 - reason: ConnectionsExhausted
   cause: [connections: 10000]
   remedies: [[says: pipeline.config, edit: { pipeline: { config: { maxclients: 15000 } } }]]

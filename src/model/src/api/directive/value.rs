@@ -60,6 +60,9 @@ pub const OURS: &[(&str, &str)] = &[
     ("tcp-keepalive", "60"),
 ];
 
+/// The save points of a server with an AOF. It never reaches them, but saves at shutdown, which allows a partial resync.
+pub const SAVE_AT_SHUTDOWN: &str = "315360000 1";
+
 /// Values that a running server goes back to when a custom line is taken away.
 ///
 /// Only directives with one default in all servers we know; our own settings stand for theirs.
