@@ -50,6 +50,7 @@ jobs:
           - packages,format,lint,test,test-full,differential,document,dependencies
           - scenarios,scenarios-full,simulator-build,simulate,simulate-open,simulate-full,simulate-shard,endure,simulate-open-full,enumerate
           - packages,build,upstream,upstream-full,mover,shards,cgroup,nemesis-shard,mixed,nemesis,nemesis-synchronous
+          - packages,capacity
           - packages,build,cluster-build,cluster,cluster-exclusive,cluster-release
           - packages,build,cluster-build,cluster-full
     uses: ./.github/workflows/verify.yaml

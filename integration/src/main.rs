@@ -13,7 +13,7 @@ use integration::{
     demo,
     fault::Direction,
     image, place, progress,
-    verify::{self, clients, mixed, nemesis, simulator, switchovers, upstream},
+    verify::{self, capacity, clients, mixed, nemesis, simulator, switchovers, upstream},
 };
 
 /// A real Kubernetes on this machine, to try the operator on and to test it.
@@ -118,6 +118,8 @@ enum Verb {
     Shards(verify::shards::Plan),
     /// Tests the agent's memory guards on a cgroup v2 kernel, under QEMU.
     Cgroup(verify::cgroup::Plan),
+    /// Fills groups in memory cgroups with seeded workloads, and takes them through forks, crashes and restarts.
+    Capacity(capacity::Plan),
     /// Moves masters on loopback, with three servers and in both kinds of groups, and checks that no write is lost.
     Switchovers,
     /// Takes client libraries through failovers, ordered moves and replaced Dukes.
@@ -130,6 +132,8 @@ enum Verb {
     Policy,
     #[command(hide = true)]
     Enter { folder: PathBuf },
+    #[command(hide = true)]
+    CapacityWrites(capacity::Writes),
     #[command(hide = true)]
     WatchOom,
     #[command(hide = true)]
@@ -293,6 +297,8 @@ async fn act(name: &str, verb: Verb) -> Result<ExitCode> {
         Verb::Mover(plan) => return Ok(verdict(verify::mover::run(&plan).await?)),
         Verb::Shards(plan) => return Ok(verdict(Box::pin(verify::shards::run(&plan)).await?)),
         Verb::Cgroup(plan) => return Ok(verdict(Box::pin(verify::cgroup::run(&plan)).await?)),
+        Verb::Capacity(plan) => return Ok(verdict(Box::pin(capacity::run(&plan)).await?)),
+        Verb::CapacityWrites(writes) => capacity::write(&writes)?,
         Verb::Switchovers => return Ok(verdict(switchovers::run().await?)),
         Verb::Clients(plan) => return Ok(verdict(Box::pin(clients::run(&plan)).await?)),
         Verb::Nemesis(plan) => return Ok(verdict(Box::pin(nemesis::run(&plan)).await?)),

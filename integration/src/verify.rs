@@ -18,6 +18,7 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 
+pub mod capacity;
 pub mod cgroup;
 pub mod clients;
 mod complaints;

@@ -397,6 +397,7 @@ pub(super) const SUITES: &[Suite] = &[
     check("bench-mover", 90, "testbed mover --bench").long(),
     tests("shards", 30, "testbed shards").full(),
     tests("cgroup", 30, "testbed cgroup").full(),
+    tests("capacity", 60, "testbed capacity --seeds 0..100").full(),
     check("bench-shards", 30, "testbed shards --bench").long(),
     tests("nemesis-shard", 30, "testbed nemesis --sentinel shard").full(),
     tests("mixed", 30, "testbed mixed").full(),

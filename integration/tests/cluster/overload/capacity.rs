@@ -21,6 +21,7 @@ use crate::{
 
 mod backlog;
 mod full;
+mod workloads;
 mod job_queue;
 
 const DELAYED: &str = "duke_agent_writes_delayed_seconds_total";

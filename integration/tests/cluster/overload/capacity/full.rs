@@ -90,14 +90,20 @@ pub(super) struct Full<'a> {
 impl<'a> Full<'a> {
     /// Creates the group and fills it.
     pub(super) async fn create(group: &'a Group<'a>, case: Case) -> Result<Self> {
-        let mut full = Self {
+        let mut full = Self::empty(group, case).await?;
+        let keys = step("fill", full.fill()).await?;
+        full.keys = keys;
+        Ok(full)
+    }
+
+    /// Creates the group, for a caller that fills it.
+    pub(super) async fn empty(group: &'a Group<'a>, case: Case) -> Result<Self> {
+        let full = Self {
             group,
             case,
             keys: 0,
         };
         step("create", full.start()).await?;
-        let keys = step("fill", full.fill()).await?;
-        full.keys = keys;
         Ok(full)
     }
 
@@ -273,7 +279,7 @@ impl<'a> Full<'a> {
     }
 
     /// The kernel's kill restarts the container. The agent counts its own.
-    async fn check_kills(&self) -> Result<()> {
+    pub(super) async fn check_kills(&self) -> Result<()> {
         for pod in self.pods().await? {
             ensure!(pod.restarts == 0, "a container has restarted: {pod:?}");
             // A pod that starts or stops may have no agent.
