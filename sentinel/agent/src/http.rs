@@ -134,7 +134,7 @@ impl Endpoints {
                 }
                 None => Page::line(
                     StatusCode::BAD_REQUEST,
-                    "this route requires `for` and `host`",
+                    "this route requires `for`, `host` and `received`",
                 ),
             },
             "/gate" => self.metrics.status.gate.page(),

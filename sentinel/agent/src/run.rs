@@ -403,10 +403,12 @@ impl Agent {
             status: Arc::clone(&self.status),
         };
         let memory = Arc::clone(&self.supervisor.memory);
+        let monitor = Arc::clone(&self.monitor);
         guards.spawn(async move {
             tokio::select! {
                 never = Box::pin(relief.run()) => never,
                 never = Box::pin(forks.run(&relief)) => never,
+                never = Box::pin(relief::lag::run(&relief, &monitor)) => never,
             }
         });
         guards.spawn(async move { Box::pin(pauses.run(&memory)).await });

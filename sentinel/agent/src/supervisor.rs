@@ -41,7 +41,7 @@ use self::child::{Child, ExitCode, Reaper};
 pub(crate) use self::diagnosis::Fault;
 use self::diagnosis::{Finding, REJECTED_LOGIN};
 use self::memory::Kill;
-pub(crate) use self::memory::{Memory, Reading};
+pub(crate) use self::memory::{LAG_PAUSE, Memory, Reading, memory_to_apply};
 use self::output::Output;
 pub(crate) use self::process::Process;
 use self::shedding::Shedding;

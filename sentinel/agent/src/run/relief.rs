@@ -4,6 +4,7 @@
 mod clients;
 mod forks;
 mod fragmentation;
+pub(super) mod lag;
 mod pauses;
 
 use std::sync::Arc;
@@ -28,6 +29,8 @@ const IDLE_PERIOD: Duration = Duration::from_secs(1);
 const LAG_MAX: u64 = 3;
 /// A replica that is less far behind, in bytes, has caught up.
 const CAUGHT_UP: u64 = 1 << 20;
+/// How long after its full sync a replica counts as catching up.
+const CATCH_UP: Duration = Duration::from_secs(30);
 const INFO: [&str; 6] = [
     "INFO",
     "server",
@@ -104,6 +107,7 @@ impl Relief {
         let mut readings = memory.reading.subscribe();
         let (mut fragmentation, mut is_syncing) = (Fragmentation::default(), false);
         let (mut clients, mut prepared, mut was_busy) = (Clients::default(), None, false);
+        let mut synced = None;
         loop {
             let reply = self.server.order(&INFO).await.ok();
             let text = reply.as_ref().and_then(|it| it.as_text());
@@ -113,6 +117,11 @@ impl Relief {
             };
             let reading = *readings.borrow_and_update();
             is_syncing = info.is_syncing(is_syncing);
+            if info.number("master_sync_in_progress") > 0 {
+                synced = Some(Instant::now());
+            }
+            let is_new = synced.is_some_and(|it| it.elapsed() < CATCH_UP);
+            memory.activity().is_catching_up = is_new && !info.is_master();
             self.report(info, reading, is_syncing).await;
             let run_id = field(info.0, "run_id").map(str::to_owned);
             if reading.limit > 0 && prepared != run_id && self.prepare(info, reading).await {

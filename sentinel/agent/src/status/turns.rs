@@ -15,6 +15,8 @@ use crate::link::{attribute, field};
 pub(crate) const TURN: Duration = Duration::from_secs(2);
 /// A replica is in sync if it has the writes from this long ago. Replicas acknowledge once a second.
 const SYNC_WINDOW: Duration = Duration::from_millis(1500);
+/// A replica for which the master holds more bytes may not lag, because no pause would keep those from its memory.
+const UNSENT_MAX: u64 = 4 << 20;
 /// An older report of the master allows no lag.
 const REPORT_LIFE: Duration = Duration::from_secs(2);
 
@@ -23,6 +25,8 @@ pub(crate) struct Request {
     pub(crate) host: IpAddr,
     /// Whether the fork runs already, as one does that the server or a client has started.
     pub(crate) is_running: bool,
+    /// The offset up to which the replica has received the master's writes.
+    pub(crate) received: u64,
 }
 
 impl Request {
@@ -30,12 +34,16 @@ impl Request {
         Some(Self {
             host: attribute(query, '&', "host")?.parse().ok()?,
             is_running: attribute(query, '&', "for")? == "running",
+            received: attribute(query, '&', "received")?.parse().ok()?,
         })
     }
 
     pub(crate) fn parameters(self) -> String {
         let purpose = if self.is_running { "running" } else { "start" };
-        format!("&for={purpose}&host={}", self.host)
+        format!(
+            "&for={purpose}&host={}&received={}",
+            self.host, self.received
+        )
     }
 }
 
@@ -112,10 +120,9 @@ impl Turns {
             return Turn::Denied;
         }
         self.holder = Some((request.host, now));
-        let is_current = self
-            .offsets
-            .back()
-            .is_some_and(|(at, _)| now < *at + REPORT_LIFE);
+        let is_current = self.offsets.back().is_some_and(|(at, offset)| {
+            now < *at + REPORT_LIFE && request.received.saturating_add(UNSENT_MAX) >= *offset
+        });
         let others = self.in_sync.iter().filter(|it| **it != request.host);
         if is_current && others.count() >= self.needed {
             Turn::Spare
@@ -131,7 +138,11 @@ mod tests {
 
     fn request(host: u8, is_running: bool) -> Request {
         let host = IpAddr::from([10, 0, 0, host]);
-        Request { host, is_running }
+        Request {
+            host,
+            is_running,
+            received: 200,
+        }
     }
 
     /// A master whose offset went from 100 to 200 in two seconds, and whose second replica has these fields.
@@ -191,6 +202,14 @@ mod tests {
     }
 
     #[test]
+    fn a_replica_that_has_yet_to_receive_many_writes_may_not_lag() {
+        let began = Instant::now();
+        let mut turns = master(IN_SYNC, 2, false, began);
+        turns.offsets.push_back((began + TURN, 201 + UNSENT_MAX));
+        assert_eq!(turns.request(request(1, true), began + TURN), Granted);
+    }
+
+    #[test]
     fn a_former_master_allows_no_lag() {
         let began = Instant::now();
         let (mut turns, now) = (master(IN_SYNC, 2, false, began), began + TURN);
@@ -202,7 +221,11 @@ mod tests {
     fn a_request_is_read_as_it_was_written() {
         for host in ["10.0.0.1", "fd00::3"] {
             let host = host.parse().unwrap();
-            for request in [false, true].map(|is_running| Request { host, is_running }) {
+            for request in [false, true].map(|is_running| Request {
+                host,
+                is_running,
+                received: 7,
+            }) {
                 let query = format!("ticket=ab{}", request.parameters());
                 assert_eq!(Request::parse(&query), Some(request));
             }

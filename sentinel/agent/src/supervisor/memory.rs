@@ -19,6 +19,7 @@ use tracing::info;
 
 use self::cgroup::{Cgroup, Usage};
 use self::policy::{Action, Policy};
+pub(crate) use self::policy::{LAG_PAUSE, memory_to_apply};
 use super::child::Child;
 use super::process::{Family, Process};
 use crate::status::{Kind, Status};
@@ -40,7 +41,6 @@ pub(super) fn allocator_settings() -> impl Iterator<Item = (&'static str, &'stat
 
 /// What the guard has measured and decided, for the tasks that send commands to the server.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
-#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 pub(crate) struct Reading {
     /// The limit in bytes, or 0.
     pub(crate) limit: u64,
@@ -51,8 +51,8 @@ pub(crate) struct Reading {
     pub(crate) has_fork: bool,
     /// The end of the master's latest pause, which may have passed. `None` while pauses are not used.
     pub(crate) paused_until: Option<Instant>,
-    /// Whether the replica is to apply no writes until its fork ends.
-    pub(crate) lags: bool,
+    /// While the replica is to apply no writes, the bytes that it can use to apply them later.
+    pub(crate) lag_room: Option<u64>,
     /// Whether the limit is all but reached without a fork.
     pub(crate) is_exhausted: bool,
 }
@@ -66,6 +66,10 @@ pub(crate) struct Activity {
     pub(crate) is_master: bool,
     /// Whether the server buffers writes for a replica in a full sync.
     pub(crate) is_syncing: bool,
+    /// Whether a replica may still be applying the writes that its master buffered during a full sync.
+    pub(crate) is_catching_up: bool,
+    /// The bytes that a replica has received and not applied while it lags.
+    pub(crate) lag: u64,
     /// Whether the server needs time to defragment.
     pub(crate) is_fragmented: bool,
     /// The share of its work that the fork has done.
@@ -175,14 +179,15 @@ impl Memory {
             return;
         };
         let (mut policy, start) = (Policy::default(), Instant::now());
-        let mut pause = Duration::ZERO;
+        let (mut pause, mut family) = (Duration::ZERO, None);
         while guard.killed().is_none() {
             thread::sleep(pause);
             if !server.has_processes() {
                 return;
             }
-            let (mut usage, mut family) = (cgroup.usage(), None);
-            if usage.is_some_and(|it| policy.needs_processes(it)) {
+            let mut usage = cgroup.usage();
+            family = family.filter(Family::has_fork);
+            if family.is_none() && usage.is_some_and(|it| policy.needs_processes(it)) {
                 family = Family::of(server.pid);
                 // The first sample can include the memory of a fork that is no longer listed.
                 usage = cgroup.usage();
@@ -203,7 +208,7 @@ impl Memory {
             let pid = fork.map(|it| it.pid.as_raw_pid());
             let resident = family.as_ref().map_or(0, |it| it.resident_bytes);
             let (now, activity) = (start.elapsed(), *self.activity());
-            let action = policy.decide(now, usage, pid, resident, activity.may_lag);
+            let action = policy.decide(now, usage, pid, resident, activity);
             let answered = activity.reported.unwrap_or(start).duration_since(start);
             let brakes = policy.brake(now, usage, activity, answered);
             pause = policy.pause(usage);
@@ -213,7 +218,7 @@ impl Memory {
                 is_near: policy::is_near(usage),
                 has_fork: fork.is_some(),
                 paused_until: brakes.paused_until.map(|it| start + it),
-                lags: brakes.lags,
+                lag_room: brakes.lag_room,
                 is_exhausted: fork.is_none() && policy::is_exhausted(usage),
             });
             let kill = *guard.kill();
@@ -230,8 +235,8 @@ impl Memory {
                 }
             } else if let Some((action, fork)) = action.zip(fork) {
                 self.stop(fork, action, usage);
-            } else if let Some((family, end)) = family.zip(brakes.suspended_until) {
-                suspend(&family, start + end);
+            } else if let Some((family, end)) = family.as_ref().zip(brakes.suspended_until) {
+                suspend(family, start + end);
                 if activity.is_master && brakes.paused_until.is_none() {
                     self.status
                         .memory
@@ -248,8 +253,8 @@ impl Memory {
         }
         // The server does not count SIGUSR1 as a failed save, so it keeps accepting writes.
         fork.signal(Signal::USR1);
-        if action == Action::EndLag {
-            info!("stopped a fork, because the group needs this replica in sync");
+        if action == Action::Postpone {
+            info!("stopped a fork until the replica has caught up with its master");
         } else {
             let action = "stopped a snapshot, AOF rewrite, full sync or other fork";
             self.record(Kind::ForkStopped, action, usage);

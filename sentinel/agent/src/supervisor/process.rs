@@ -72,6 +72,12 @@ pub(super) struct Family {
 }
 
 impl Family {
+    /// Whether the fork still holds memory. The family needs no new search until then.
+    pub(super) fn has_fork(&self) -> bool {
+        let stat = self.fork.as_ref().and_then(Process::stat);
+        stat.is_some_and(|it| it.state != 'Z')
+    }
+
     /// Searches the process `group`. The server is its largest process with threads, which rules out a wrapper script's shells.
     pub(super) fn of(group: Pid) -> Option<Self> {
         let member = |entry: fs::DirEntry| {

@@ -13,7 +13,7 @@ use crate::port::free_port;
 use crate::process::{PATIENCE, Pod, Process, ask, children, folder, send, wait_for};
 
 /// Keeps a fork running for the rest of a test.
-const SLOW_FORK: &str = "rdb-key-save-delay 900000\n";
+pub(crate) const SLOW_FORK: &str = "rdb-key-save-delay 900000\n";
 
 fn replica_of(name: &str, port: u16) -> Process {
     Pod {
@@ -224,7 +224,7 @@ fn the_allocator_reuses_the_memory_of_a_dropped_dataset() {
 }
 
 /// Replaces the statistics of a cgroup v2 with memory of this `kind`.
-fn charge(name: &str, kind: &str, mib: u64) {
+pub(crate) fn charge(name: &str, kind: &str, mib: u64) {
     let root = folder(name);
     fs::write(
         root.join("draft"),
@@ -234,12 +234,17 @@ fn charge(name: &str, kind: &str, mib: u64) {
     fs::rename(root.join("draft"), root.join("memory.stat")).unwrap();
 }
 
-/// A server in an empty cgroup v2 without swap.
-fn in_cgroup(name: &str, lines: &str, restarts: &str) -> Process {
+/// Writes an empty cgroup v2 without swap.
+pub(crate) fn write_empty_cgroup(name: &str) {
     write_cgroup(name, 2, 0, 0);
     for file in ["memory.swap.max", "memory.swap.current"] {
         fs::write(folder(name).join(file), "0\n").unwrap();
     }
+}
+
+/// A server in such a cgroup.
+fn in_cgroup(name: &str, lines: &str, restarts: &str) -> Process {
+    write_empty_cgroup(name);
     Pod {
         lines,
         options: &["--cgroup", ".", "--restarts", restarts],

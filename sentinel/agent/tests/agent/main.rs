@@ -5,6 +5,7 @@
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 mod attack;
+mod capacity;
 mod duke;
 mod encryption;
 mod gate;

@@ -157,8 +157,11 @@ impl Forks {
 
     /// `None` if the master's agent does not answer.
     async fn request(&self, relief: &Relief, info: Info<'_>, is_running: bool) -> Option<Turn> {
-        let host = self.settings.announce_ip;
-        let request = Request { host, is_running };
+        let request = Request {
+            host: self.settings.announce_ip,
+            is_running,
+            received: info.number("slave_read_repl_offset"),
+        };
         if info.is_master() {
             // The master's own fork never lags, and must not keep a replica's from doing so.
             let request = |_| relief.status.turns().request(request, Instant::now());

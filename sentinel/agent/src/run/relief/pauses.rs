@@ -1,16 +1,15 @@
-//! Carries out the guard's pauses: short ones of the master, which delay writes, and that of a replica which lags.
+//! Delays writes for as long as the guard asks, by short pauses of the master.
 //!
 //! A pause only expires. `CLIENT UNPAUSE` would also end the pause of a switchover or a fence, and lose acknowledged writes.
 //!
-//! A paused replica discards the writes that it has not applied when its master dies. It therefore lags only while the master's
-//! agent allows that, and otherwise pauses the master.
+//! A replica pauses its master too, unless it may [lag](super::lag).
 
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep, sleep_until, timeout};
-use tracing::{debug, info};
+use tracing::debug;
 
 use crate::dukes::Dukes;
 use crate::link::kept::{KeptLink, PATIENCE};
@@ -26,11 +25,6 @@ const RENEWAL: Duration = Duration::from_millis(10);
 /// For how long writes wait again right after a delay, while the guard measures what the waiting ones have used.
 const STEP: Duration = Duration::from_millis(4);
 const RETRY: Duration = Duration::from_millis(100);
-/// The pause of a replica that lags, and its renewal. If it expired during the fork, the whole lag would copy pages at once.
-const LAG_PAUSE: Duration = Duration::from_millis(250);
-const LAG_RENEWAL: Duration = Duration::from_millis(25);
-/// A replica that has lagged for longer is unready.
-const LAG_READY: Duration = Duration::from_secs(1);
 /// The first release of each affected Valkey series that resumes a pipelining client after a pause.
 const VALKEY_FIXES: [(&str, u32); 2] = [("9.0.", 6), ("9.1.", 2)];
 
@@ -50,7 +44,7 @@ pub(super) enum Master<'a> {
 }
 
 impl Master<'_> {
-    async fn order(&mut self, words: &[&str]) -> Result<String, LinkError> {
+    pub(super) async fn order(&mut self, words: &[&str]) -> Result<String, LinkError> {
         let reply = match self {
             Self::Own(link) => link.order(words).await?,
             Self::Other(link) => patiently(link.order(words)).await?,
@@ -60,7 +54,7 @@ impl Master<'_> {
     }
 
     /// Returns the end of the pause. The server keeps a later end if it is paused already.
-    async fn pause(&mut self, time: Duration) -> Result<Instant, LinkError> {
+    pub(super) async fn pause(&mut self, time: Duration) -> Result<Instant, LinkError> {
         let milliseconds = time.as_micros().div_ceil(1000).to_string();
         let request = ["CLIENT", "PAUSE", &milliseconds, "WRITE"];
         self.order(&request).await?;
@@ -68,7 +62,7 @@ impl Master<'_> {
     }
 
     /// Has the server notice the `end` of a pause, which its timer would do up to 100 ms later.
-    async fn resume_at(&mut self, end: Instant) -> Result<(), LinkError> {
+    pub(super) async fn resume_at(&mut self, end: Instant) -> Result<(), LinkError> {
         sleep_until(end + Duration::from_millis(1)).await;
         self.pause(Duration::ZERO).await.map(drop)
     }
@@ -94,32 +88,6 @@ impl Master<'_> {
 
 impl Pauses {
     pub(in crate::run) async fn run(&self, memory: &Memory) -> ! {
-        tokio::select! {
-            never = self.pause_master(memory) => never,
-            never = self.lag(memory) => never,
-        }
-    }
-
-    async fn lag(&self, memory: &Memory) -> ! {
-        let mut readings = memory.reading.subscribe();
-        loop {
-            drop(readings.wait_for(|it| it.lags).await);
-            info!("the replica applies no writes until its fork has ended");
-            let (began, mut server) = (Instant::now(), Master::Own(&self.server));
-            while readings.borrow().lags {
-                if !self.monitor.knowledge().is_master()
-                    && let Err(error) = server.pause(LAG_PAUSE).await
-                {
-                    debug!(%error, "cannot pause the replica");
-                }
-                self.monitor.set_lagging(began.elapsed() > LAG_READY);
-                sleep(LAG_RENEWAL).await;
-            }
-            self.monitor.set_lagging(false);
-        }
-    }
-
-    async fn pause_master(&self, memory: &Memory) -> ! {
         let mut readings = memory.reading.subscribe();
         loop {
             drop(readings.wait_for(|it| it.paused_until.is_some()).await);

@@ -25,15 +25,33 @@ const LEAK_MAX: u64 = 2 * MIB;
 const SILENCE_MAX: Duration = Duration::from_millis(300);
 /// A replica holds the writes of its lag three times while it applies them: as input, and twice as its AOF buffer grows.
 const LAG_COPIES: u64 = 3;
+/// The allocator also keeps the smaller buffers that those have outgrown, up to this size.
+const OUTGROWN_MAX: u64 = 16 * MIB;
+/// The pause of a replica that lags. If it expired during the fork, the whole lag would copy pages at once.
+pub(crate) const LAG_PAUSE: Duration = Duration::from_millis(200);
+/// For how long a replica counts as catching up after its lag has ended early.
+const CATCH_UP: Duration = Duration::from_secs(1);
+/// For how long the master's writes wait after a replica's fork was postponed, so that the replica gains on them.
+const HOLD: Duration = Duration::from_millis(100);
 /// Two replicas in a full sync can fill this much.
 const SOCKETS_MIN: u64 = 8 * MIB;
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Action {
     StopFork,
-    /// Stops the fork of a replica that may no longer lag.
-    EndLag,
+    /// Stops the fork of a replica that has to catch up with its master first.
+    Postpone,
     KillServer,
+}
+
+/// What a replica does with its master's writes during a fork.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+enum State {
+    /// It may have many waiting, which no pause slows.
+    CatchingUp,
+    /// Like a master, it applies them as they arrive.
+    Current,
+    Lagging,
 }
 
 #[derive(Debug)]
@@ -43,16 +61,14 @@ struct Fork {
     baseline: u64,
     /// The anonymous bytes when it was first seen.
     anonymous: u64,
-    /// The used bytes when the replica began to lag.
-    lag_began: Option<u64>,
+    state: State,
     is_stopped: bool,
 }
 
 impl Fork {
     /// The bytes that are used now, or while the replica applies its lag after the fork, if that is more.
-    fn peak(&self, usage: Usage) -> u64 {
-        let lag = self.lag_began.map_or(0, |it| usage.used.saturating_sub(it));
-        usage.used.max(self.baseline + LAG_COPIES * lag)
+    fn peak(&self, usage: Usage, lag: u64) -> u64 {
+        usage.used.max(self.baseline + memory_to_apply(lag))
     }
 }
 
@@ -63,8 +79,8 @@ pub(super) struct Brakes {
     pub(super) paused_until: Option<Duration>,
     /// Until when the server's process is to be stopped.
     pub(super) suspended_until: Option<Duration>,
-    /// Whether the replica applies no writes.
-    pub(super) lags: bool,
+    /// While the replica is to apply no writes, the bytes that it can use to apply them later.
+    pub(super) lag_room: Option<u64>,
 }
 
 /// The pacing of one fork, or of the time between two.
@@ -75,6 +91,17 @@ struct Pacing {
     delayed_until: Duration,
     /// The used bytes when that delay began.
     used_at_delay: u64,
+}
+
+impl Pacing {
+    /// By how much memory has grown during the present delay.
+    fn leaked(&self, now: Duration, usage: Usage) -> u64 {
+        if now < self.delayed_until {
+            usage.used.saturating_sub(self.used_at_delay)
+        } else {
+            0
+        }
+    }
 }
 
 #[derive(Debug, Default)]
@@ -90,6 +117,8 @@ pub(super) struct Policy {
     pauses_leak: bool,
     /// Whether a replica had to give up its lag since the last complete fork.
     lag_was_withdrawn: bool,
+    catches_up_until: Duration,
+    held_until: Duration,
 }
 
 impl Policy {
@@ -121,7 +150,7 @@ impl Policy {
         usage: Usage,
         fork: Option<i32>,
         resident: u64,
-        may_lag: bool,
+        activity: Activity,
     ) -> Option<Action> {
         let previous = self.recent.back().map_or(usage.used, |(_, used)| *used);
         while self
@@ -141,31 +170,67 @@ impl Policy {
             (self.pauses_leak, self.lag_was_withdrawn) = (false, false);
         }
         if let Some(pid) = fork {
-            let fork = self.fork.get_or_insert_with(|| Fork {
+            let is_behind = activity.is_catching_up || now < self.catches_up_until;
+            self.fork.get_or_insert_with(|| Fork {
                 pid,
                 baseline: previous.min(usage.used),
                 anonymous: usage.anonymous,
-                lag_began: None,
+                state: if is_behind {
+                    State::CatchingUp
+                } else {
+                    State::Current
+                },
                 is_stopped: false,
             });
-            // A later application of the lag would copy pages while the fork runs.
-            let is_withdrawn = fork.lag_began.is_some() && !may_lag;
-            let is_full = fork.peak(usage) + overshoot > fork_threshold(fork.baseline, usage.limit);
-            let is_due = !fork.is_stopped && (is_full || is_withdrawn);
-            self.lag_was_withdrawn |= is_withdrawn;
-            fork.is_stopped |= is_due;
             // The server may fit once its fork is gone.
-            let action = if is_full {
-                Action::StopFork
-            } else {
-                Action::EndLag
-            };
-            return is_due.then_some(action);
+            return self.stop_fork(now, usage, overshoot, activity);
         }
         let margin = (KILL_MARGIN_MIN + overshoot).min(kill_margin_max(usage.limit));
         // Otherwise another process in the cgroup is the cause.
         let is_largest = resident > usage.anonymous / 2;
         (usage.free() < margin && usage.used > previous && is_largest).then_some(Action::KillServer)
+    }
+
+    fn stop_fork(
+        &mut self,
+        now: Duration,
+        usage: Usage,
+        overshoot: u64,
+        activity: Activity,
+    ) -> Option<Action> {
+        let fork = self.fork.as_mut().filter(|it| !it.is_stopped)?;
+        let threshold = fork_threshold(fork.baseline, usage.limit);
+        let is_full =
+            usage.used + overshoot > threshold || fork.peak(usage, activity.lag) > threshold;
+        let pacing = self.pacing.as_ref().filter(|it| it.fork == Some(fork.pid));
+        let leaked = pacing.map_or(0, |it| it.leaked(now, usage));
+        // A replica rewrites its AOF right after a full sync, and repeats that until it succeeds.
+        let is_behind = leaked > usage.limit.saturating_sub(fork.baseline) / 8;
+        let action = match fork.state {
+            State::CatchingUp if is_behind => {
+                self.held_until = now + HOLD;
+                Action::Postpone
+            }
+            _ if is_full => Action::StopFork,
+            // Applying the lag would copy pages while the fork runs.
+            State::Lagging if !activity.may_lag => {
+                self.lag_was_withdrawn = true;
+                Action::Postpone
+            }
+            State::CatchingUp | State::Current | State::Lagging => return None,
+        };
+        if fork.state == State::Lagging {
+            self.catches_up_until = now + CATCH_UP;
+            // The lag grows until the replica's pause has expired.
+            self.held_until = now
+                + if is_full {
+                    LAG_PAUSE + HOLD
+                } else {
+                    Duration::ZERO
+                };
+        }
+        fork.is_stopped = true;
+        Some(action)
     }
 
     /// Follows [`Self::decide`]. `answered` is when the server last answered the agent.
@@ -177,18 +242,24 @@ impl Policy {
         answered: Duration,
     ) -> Brakes {
         let Some((delayed_until, has_leaked)) = self.delay(now, usage, activity) else {
-            return Brakes::default();
+            return Brakes {
+                paused_until: (now < self.held_until).then_some(self.held_until),
+                ..Brakes::default()
+            };
         };
-        let lags = self.fork.as_ref().is_some_and(|it| it.lag_began.is_some());
-        self.pauses_leak |= has_leaked && !lags;
+        let state = self.fork.as_ref().map_or(State::Current, |it| it.state);
+        let has_leaked = has_leaked && state == State::Current;
+        self.pauses_leak |= has_leaked;
         // A master passes a full sync on from its fork, so that each suspension would make the fork longer.
         let avoids_pauses = self.pauses_leak && activity.is_master && !activity.is_syncing;
         let pauses = activity.may_pause && !avoids_pauses;
         let end = delayed_until.min(answered + SILENCE_MAX);
+        let lagging = self.fork.as_ref().filter(|_| state == State::Lagging);
         Brakes {
-            paused_until: pauses.then_some(delayed_until),
+            paused_until: pauses.then_some(delayed_until.max(self.held_until)),
             suspended_until: (now < end && (has_leaked || !pauses)).then_some(end),
-            lags,
+            lag_room: lagging
+                .map(|it| (usage.limit - usage.limit / 32).saturating_sub(it.baseline)),
         }
     }
 
@@ -208,7 +279,10 @@ impl Policy {
         }
         let sample = Sample {
             at: now,
-            used: self.fork.as_ref().map_or(usage.used, |it| it.peak(usage)),
+            used: self
+                .fork
+                .as_ref()
+                .map_or(usage.used, |it| it.peak(usage, activity.lag)),
             progress: pid.map_or(0.0, |_| activity.fork_progress),
         };
         let pacing = self.pacing.get_or_insert_with(|| {
@@ -229,8 +303,9 @@ impl Policy {
         let mut delay = pacing.pace.delay(sample);
         if let Some(fork) = &mut self.fork {
             let may_lag = activity.may_lag && !self.lag_was_withdrawn && !fork.is_stopped;
-            if may_lag && fork.lag_began.is_none() && delay.take().is_some() {
-                fork.lag_began = Some(usage.used);
+            let may_lag = may_lag && fork.state != State::Lagging && now >= self.catches_up_until;
+            if may_lag && delay.take().is_some() {
+                fork.state = State::Lagging;
                 pacing.pace.advance();
             }
             self.fork_length = pacing.pace.elapsed() * (1 + u32::from(fork.is_stopped));
@@ -238,8 +313,7 @@ impl Policy {
         if let Some(delay) = delay {
             (pacing.delayed_until, pacing.used_at_delay) = (now + delay, usage.used);
         }
-        let has_leaked = now < pacing.delayed_until && usage.used > pacing.used_at_delay + LEAK_MAX;
-        Some((pacing.delayed_until, has_leaked))
+        Some((pacing.delayed_until, pacing.leaked(now, usage) > LEAK_MAX))
     }
 
     /// The time until the next sample: too short to use up the free memory, or what pacing has handed out of it.
@@ -248,6 +322,11 @@ impl Policy {
         let free = usage.free().min(allowance.unwrap_or(u64::MAX));
         Duration::from_millis((free / BYTES_PER_MILLISECOND).clamp(1, 100))
     }
+}
+
+/// The memory that a replica needs to apply this many bytes of writes at once.
+pub(crate) fn memory_to_apply(lag: u64) -> u64 {
+    LAG_COPIES * lag + lag.min(OUTGROWN_MAX)
 }
 
 /// Whether the guard may have to act. Pacing begins at three quarters of the limit at the earliest.

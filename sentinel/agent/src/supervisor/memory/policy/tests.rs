@@ -29,7 +29,7 @@ fn actions(step: u64, samples: &[u64], forks: &[i32], resident: u64) -> Vec<(u64
         let fork = forks.get(index).copied().filter(|it| *it != 0);
         Some((
             *used,
-            policy.decide(now, usage(*used, 0), fork, resident * MIB, false)?,
+            policy.decide(now, usage(*used, 0), fork, resident * MIB, master())?,
         ))
     };
     samples.iter().enumerate().filter_map(decide).collect()
@@ -152,7 +152,7 @@ fn the_guard_works_harder_near_the_limit() {
 #[test]
 fn a_growing_fork_causes_no_socket_pressure() {
     let mut policy = Policy::default();
-    policy.decide(Duration::ZERO, usage(210, 25), Some(7), 0, false);
+    policy.decide(Duration::ZERO, usage(210, 25), Some(7), 0, master());
     let pressure = [25, 50]
         .map(|sockets| has_socket_pressure(policy.without_fork(usage(235, sockets)), false));
     assert_eq!(pressure, [false, true]);
@@ -162,7 +162,7 @@ fn a_growing_fork_causes_no_socket_pressure() {
 fn the_processes_of_an_idle_server_are_not_listed() {
     for (fork, used, expected) in [(None, 220, false), (None, 221, true), (Some(7), 220, true)] {
         let mut policy = Policy::default();
-        policy.decide(Duration::ZERO, usage(220, 0), fork, 0, false);
+        policy.decide(Duration::ZERO, usage(220, 0), fork, 0, master());
         assert_eq!(policy.needs_processes(usage(used, 0)), expected);
     }
 }
@@ -189,7 +189,7 @@ fn writes_are_paced_only_while_work_takes_memory_near_the_limit() {
         let (mut policy, mut now, mut delayed_until) = (Policy::default(), Duration::ZERO, None);
         for used in used {
             now += Duration::from_millis(10);
-            policy.decide(now, usage(used, 0), fork, 0, false);
+            policy.decide(now, usage(used, 0), fork, 0, master());
             delayed_until = policy
                 .brake(now, usage(used, 0), activity, now)
                 .paused_until;
@@ -210,7 +210,7 @@ fn a_fork_is_paced_for_the_length_of_the_last_one() {
         let mut policy = Policy::default();
         let mut sample = |millisecond, used, fork| {
             let now = Duration::from_millis(millisecond);
-            policy.decide(now, usage(used, 0), fork, 0, false);
+            policy.decide(now, usage(used, 0), fork, 0, master());
             policy
                 .brake(now, usage(used, 0), master(), now)
                 .paused_until
@@ -237,7 +237,7 @@ fn braked(policy: &mut Policy, samples: &[u64], activity: Activity) -> (Option<A
     );
     for used in samples {
         now += Duration::from_millis(10);
-        let action = policy.decide(now, usage(*used, 0), Some(7), 0, activity.may_lag);
+        let action = policy.decide(now, usage(*used, 0), Some(7), 0, activity);
         last = Some((action, policy.brake(now, usage(*used, 0), activity, now)));
     }
     last.unwrap()
@@ -274,12 +274,7 @@ fn the_server_is_suspended_where_a_pause_does_harm_or_does_not_hold() {
             syncing,
             (true, true),
         ),
-        (
-            "a replica that catches up",
-            [200, 212, 215],
-            replica,
-            (true, true),
-        ),
+        ("a standby", [200, 212, 215], replica, (true, true)),
     ] {
         let (_, brakes) = braked(&mut Policy::default(), &samples, activity);
         let found = (
@@ -300,7 +295,7 @@ fn a_server_that_has_not_answered_for_long_is_not_suspended() {
         let (mut policy, now) = (Policy::default(), Duration::from_secs(1));
         let mut brakes = Brakes::default();
         for used in [200, 220] {
-            policy.decide(now, usage(used, 0), Some(7), 0, false);
+            policy.decide(now, usage(used, 0), Some(7), 0, master());
             brakes = policy.brake(
                 now,
                 usage(used, 0),
@@ -319,21 +314,24 @@ fn a_spare_replica_lags_instead_of_pausing_the_master_until_its_lag_fills_the_me
         may_lag: true,
         ..master()
     };
-    for (last, is_delayed, expected) in [
-        (215, false, None),
-        (222, true, None),
-        (226, true, Some(StopFork)),
+    for (lag, is_delayed, expected) in [
+        (4, false, None),
+        (8, true, None),
+        (11, true, Some(StopFork)),
     ] {
-        let (action, brakes) = braked(&mut Policy::default(), &[200, 212, last], spare);
+        let mut policy = Policy::default();
+        braked(&mut policy, &[200, 212], spare);
+        let lag = lag * MIB;
+        let (action, brakes) = braked(&mut policy, &[215], Activity { lag, ..spare });
         let found = (
-            brakes.lags,
+            brakes.lag_room.is_some(),
             brakes.paused_until > Some(Duration::ZERO),
             action,
         );
-        assert_eq!(found, (true, is_delayed, expected), "{last} MiB");
+        assert_eq!(found, (true, is_delayed, expected), "{lag}");
     }
     let (_, brakes) = braked(&mut Policy::default(), &[200, 202], spare);
-    assert!(!brakes.lags, "a fork with room needs no lag");
+    assert!(brakes.lag_room.is_none(), "a fork with room needs no lag");
 }
 
 #[test]
@@ -348,13 +346,33 @@ fn a_replica_that_is_needed_stops_its_fork_and_does_not_lag_in_the_next() {
     };
     let mut policy = Policy::default();
     braked(&mut policy, &[200, 212], spare);
-    assert_eq!(braked(&mut policy, &[212], needed).0, Some(Action::EndLag));
-    let now = Duration::from_secs(1);
-    policy.decide(now, usage(200, 0), None, 0, true);
+    assert_eq!(
+        braked(&mut policy, &[212], needed).0,
+        Some(Action::Postpone)
+    );
+    let now = Duration::from_secs(2);
+    policy.decide(now, usage(200, 0), None, 0, master());
     policy.brake(now, usage(200, 0), spare, now);
     let (_, brakes) = braked(&mut policy, &[200, 212], spare);
     assert!(
-        !brakes.lags && brakes.paused_until > Some(now),
+        brakes.lag_room.is_none() && brakes.paused_until > Some(now),
         "{brakes:?}"
     );
+}
+
+#[test]
+fn a_replica_that_catches_up_postpones_its_fork_while_memory_grows_despite_a_pause() {
+    let new = Activity {
+        is_master: false,
+        is_catching_up: true,
+        ..master()
+    };
+    for (last, expected) in [(222, Some(Action::Postpone)), (216, None)] {
+        let (action, brakes) = braked(&mut Policy::default(), &[200, 212, last], new);
+        assert_eq!(
+            (action, brakes.suspended_until),
+            (expected, None),
+            "{last} MiB"
+        );
+    }
 }
