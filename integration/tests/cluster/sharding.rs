@@ -7,6 +7,7 @@ mod data;
 mod external;
 mod failures;
 mod features;
+mod full;
 mod hostnames;
 mod libraries;
 mod nemesis;

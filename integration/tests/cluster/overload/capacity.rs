@@ -21,8 +21,9 @@ use crate::{
 
 mod backlog;
 mod full;
-mod workloads;
 mod job_queue;
+mod lag;
+mod workloads;
 
 const DELAYED: &str = "duke_agent_writes_delayed_seconds_total";
 const FENCED: &str = "duke_agent_writes_waiting";

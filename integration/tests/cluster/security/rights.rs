@@ -71,6 +71,7 @@ async fn each_right_of_the_groups_own_users_is_needed_and_none_is_lacking() -> R
         ("replica", "info"),
         ("agent", "script|flush"),
         ("agent", "bgsave"),
+        ("agent", "bgrewriteaof"),
         ("agent", "memory|purge"),
         ("duke", "bgsave"),
     ];
