@@ -130,9 +130,9 @@ impl Monitor {
         drop(self.knowledge.subscribe().wait_for(is_like).await);
     }
 
-    /// Waits until the server is a master that cannot write to its disk.
-    pub(crate) async fn wait_for_full_master(&self) {
-        self.wait_until(|it| it.is_master() && self.is_full.load(Ordering::Relaxed))
+    /// Waits until the server cannot write to its disk.
+    pub(crate) async fn wait_until_full(&self) {
+        self.wait_until(|_| self.is_full.load(Ordering::Relaxed))
             .await;
     }
 

@@ -388,12 +388,12 @@ impl Agent {
             server: Arc::clone(link),
             supervisor: Arc::clone(&self.supervisor),
             status: Arc::clone(&self.status),
+            is_ephemeral: self.is_ephemeral,
             info: watch::Sender::default(),
         };
         let forks = Forks {
             peers: Peers::new(self.dukes.clone(), self.settings.port),
             settings: self.settings.clone(),
-            is_ephemeral: self.is_ephemeral,
         };
         let pauses = Pauses {
             settings: self.settings.clone(),

@@ -135,6 +135,10 @@ impl Status {
         latest.incidents.insert(kind, (Instant::now(), detail));
     }
 
+    pub(crate) fn has_seen(&self, kind: Kind) -> bool {
+        self.latest().incidents.contains_key(&kind)
+    }
+
     /// Samples the free space of `folder` on its own thread, because a network volume can hang.
     pub(crate) fn watch_disk(self: Arc<Self>, folder: PathBuf) -> io::Result<()> {
         let thread = thread::Builder::new().name("disk".to_owned());

@@ -180,9 +180,9 @@ impl Supervisor {
         before_start: impl AsyncFn() -> io::Result<Vec<String>>,
         after_end: impl AsyncFn(&Knowledge),
     ) -> io::Result<(ExitCode, Option<Fault>)> {
-        let mut backoff = Backoff::new(self.restarts);
+        let (mut backoff, mut folds) = (Backoff::new(self.restarts), 0);
         loop {
-            let while_loading = Box::pin(self.prepare_replay(&before_start)).await;
+            let while_loading = Box::pin(self.prepare_replay(&before_start, &mut folds)).await;
             let server = self.start(before_start()).await?;
             let started = Instant::now();
             let (code, killed) = self.guard(&server, while_loading, monitor, started).await?;
@@ -192,6 +192,7 @@ impl Supervisor {
             } else if killed.is_some() {
                 backoff.excuse();
             }
+            folds = 0;
             let (ended, known) = (Instant::now(), monitor.knowledge());
             self.clear(&server).await;
             if code == KILLED {
@@ -232,9 +233,12 @@ impl Supervisor {
     ) -> io::Result<(ExitCode, Option<Kill>)> {
         let guard = Arc::clone(&self.memory).guard(server.clone(), while_loading)?;
         let serving = async {
+            if while_loading == Kill::Early {
+                self.memory.wait_until_loaded(started.into_std()).await;
+                guard.allow(Kill::Never);
+                self.forget_replay().await;
+            }
             monitor.wait_until(|it| it.told_role >= Some(started)).await;
-            guard.allow(Kill::Never);
-            self.forget_replay().await;
             loop {
                 let role = monitor.knowledge().role();
                 // A kill that repeats or ends the container is left to the kernel, so that the pod's status shows its cause.

@@ -39,11 +39,13 @@ impl FullDisk {
     pub(super) async fn run(&self, monitor: &Monitor) -> ! {
         let (mut logged, mut retried) = (String::new(), Instant::now());
         loop {
-            monitor.wait_for_full_master().await;
-            let outcome = self.switch_over().await;
-            if outcome != logged {
-                info!("the master cannot write to its disk; {outcome}");
-                logged = outcome;
+            monitor.wait_until_full().await;
+            if monitor.knowledge().is_master() {
+                let outcome = self.switch_over().await;
+                if outcome != logged {
+                    info!("the master cannot write to its disk; {outcome}");
+                    logged = outcome;
+                }
             }
             sleep(PERIOD).await;
             if retried.elapsed() >= SNAPSHOT_RETRY {

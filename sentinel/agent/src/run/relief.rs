@@ -97,6 +97,7 @@ pub(super) struct Relief {
     pub(super) server: Arc<KeptLink>,
     pub(super) supervisor: Arc<Supervisor>,
     pub(super) status: Arc<Status>,
+    pub(super) is_ephemeral: bool,
     /// The latest reply to [`INFO`].
     pub(super) info: watch::Sender<String>,
 }
@@ -107,7 +108,7 @@ impl Relief {
         let mut readings = memory.reading.subscribe();
         let (mut fragmentation, mut is_syncing) = (Fragmentation::default(), false);
         let (mut clients, mut prepared, mut was_busy) = (Clients::default(), None, false);
-        let mut synced = None;
+        let (mut synced, mut uncompressed) = (None, None);
         loop {
             let reply = self.server.order(&INFO).await.ok();
             let text = reply.as_ref().and_then(|it| it.as_text());
@@ -125,7 +126,11 @@ impl Relief {
             self.report(info, reading, is_syncing).await;
             let run_id = field(info.0, "run_id").map(str::to_owned);
             if reading.limit > 0 && prepared != run_id && self.prepare(info, reading).await {
-                prepared = run_id;
+                prepared.clone_from(&run_id);
+            }
+            if uncompressed != run_id && self.should_not_compress(info, reading) {
+                self.set_default("rdbcompression", "no").await;
+                uncompressed.clone_from(&run_id);
             }
             clients.adjust(self, info, reading.limit).await;
             let is_fragmented = fragmentation.relieve(self, info, reading.limit).await;
@@ -156,6 +161,7 @@ impl Relief {
         let mut activity = memory.activity();
         activity.reported = Some(reported.into_std());
         activity.is_master = info.is_master();
+        activity.is_loading = info.number("loading") > 0;
         activity.is_syncing = is_syncing;
         activity.fork_progress = info.fork_progress();
         activity.may_pause = survives_pauses && !is_migrating;
@@ -174,6 +180,26 @@ impl Relief {
                 .await;
         }
         is_needed
+    }
+
+    /// Whether a fork cannot afford to compress. That takes time, and a buffer of the largest value's size. From 8.1 to 9.1,
+    /// Valkey's fork also copies every value of 8 to 32 KiB that it compresses.
+    fn should_not_compress(&self, info: Info<'_>, reading: Reading) -> bool {
+        let (version, data) = (field(info.0, "valkey_version"), info.counted());
+        let copies = version.is_some_and(|it| {
+            ["8.1.", "9.0.", "9.1."]
+                .iter()
+                .any(|series| it.starts_with(series))
+        });
+        let has_room = || self.disk_space().is_some_and(|it| it > 3 * data);
+        let is_large = reading.limit > 0 && data > reading.limit / 8 * 3;
+        is_large && (self.status.has_seen(Kind::ForkStopped) || (copies && has_room()))
+    }
+
+    /// The free bytes of the volume. The kubelet may limit an `emptyDir` to less than its file system has.
+    fn disk_space(&self) -> Option<u64> {
+        let disk = self.status.disk().filter(|_| !self.is_ephemeral);
+        disk.map(|it| it.available)
     }
 
     /// Sets a directive, unless the server's configuration has it. Returns whether the server accepted it.

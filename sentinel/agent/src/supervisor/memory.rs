@@ -15,6 +15,7 @@ use std::{env, io, thread};
 
 use rustix::process::Signal;
 use tokio::sync::watch;
+use tokio::time::sleep;
 use tracing::info;
 
 use self::cgroup::{Cgroup, Usage};
@@ -26,6 +27,7 @@ use crate::status::{Kind, Status};
 
 /// How often a container without a limit is checked for one. An in-place resize can add it.
 const UNLIMITED_PERIOD: Duration = Duration::from_secs(2);
+const LOADING_PERIOD: Duration = Duration::from_millis(20);
 /// How often a suspension checks whether the fork has ended.
 const SUSPENSION_STEP: Duration = Duration::from_millis(2);
 
@@ -64,6 +66,7 @@ pub(crate) struct Activity {
     /// When the server reported this.
     pub(crate) reported: Option<Instant>,
     pub(crate) is_master: bool,
+    pub(crate) is_loading: bool,
     /// Whether the server buffers writes for a replica in a full sync.
     pub(crate) is_syncing: bool,
     /// Whether a replica may still be applying the writes that its master buffered during a full sync.
@@ -144,10 +147,19 @@ impl Memory {
         self.cgroup.is_some()
     }
 
-    /// Whether reaching the limit would kill the container.
-    pub(super) fn has_fatal_limit(&self) -> bool {
-        let cgroup = self.cgroup.as_ref();
-        cgroup.is_some_and(|it| it.usage().is_some() && it.is_limit_fatal())
+    pub(super) fn has_limit(&self) -> bool {
+        self.cgroup.as_ref().and_then(Cgroup::usage).is_some()
+    }
+
+    /// Waits until a server that was `started` then has loaded its files. A replica reports its role before that.
+    pub(super) async fn wait_until_loaded(&self, started: Instant) {
+        let is_loaded = || {
+            let activity = self.activity();
+            activity.reported > Some(started) && !activity.is_loading
+        };
+        while !is_loaded() {
+            sleep(LOADING_PERIOD).await;
+        }
     }
 
     pub(crate) fn activity(&self) -> MutexGuard<'_, Activity> {
@@ -225,7 +237,7 @@ impl Memory {
             let must_kill = match kill {
                 Kill::Never => false,
                 Kill::AtLimit => action == Some(Action::KillServer) && cgroup.is_limit_fatal(),
-                Kill::Early => policy::is_too_full_to_load(usage),
+                Kill::Early => fork.is_none() && policy::is_too_full_to_load(usage),
             };
             if must_kill {
                 guard.killed.get_or_init(|| kill);

@@ -24,29 +24,39 @@ use super::memory::Kill;
 const ATTEMPTS: &str = "replay";
 /// Fewer bytes of commands do not explain a lack of memory.
 const PART_MIN: u64 = 64 << 10;
+/// If this many attempts in a row fail, the base itself is too large.
+const FAILURES_MAX: u32 = 5;
+/// Each fold loads the base, so this bounds the time of a start.
+const FOLDS_MAX: u32 = 24;
 
 impl Supervisor {
-    /// Shortens the AOF if the last start did not load it. Returns when the guard is to kill the next server while it loads.
+    /// Shortens the AOF if the last start did not load it, and counts that in `folds`. Returns when the guard is to kill the
+    /// next server while it loads.
     pub(super) async fn prepare_replay(
         &self,
         options: impl AsyncFn() -> io::Result<Vec<String>>,
+        folds: &mut u32,
     ) -> Kill {
-        if !(self.selects_files() && self.memory.has_fatal_limit() && self.loads_aof().await) {
+        if !(self.selects_files() && self.memory.has_limit() && self.loads_aof().await) {
             return Kill::Never;
         }
-        loop {
+        while *folds < FOLDS_MAX {
             let result = match self.on_disk(next_attempt).await {
                 Ok(Attempt::Whole) => return Kill::Early,
-                Ok(Attempt::Unguarded) => return Kill::Never,
+                Ok(Attempt::Unguarded) => break,
                 Ok(Attempt::Part(bytes)) => self.fold(bytes, options()).await,
                 Err(error) => Err(error),
             };
+            *folds += 1;
             if let Err(error) = result {
-                warn!(%error, "cannot shorten the AOF; loading it as it is");
-                drop(self.on_disk(aof::remove_part).await);
-                return Kill::Never;
+                warn!(%error, "cannot compact the AOF; loading it as it is");
+                break;
             }
         }
+        // The next start begins again, because the user may raise the limit or expand the volume.
+        self.forget_replay().await;
+        drop(self.on_disk(aof::remove_part).await);
+        Kill::Never
     }
 
     /// Records that the last start did not fail for lack of memory.
@@ -108,7 +118,7 @@ fn next_attempt(folder: &Path) -> io::Result<Attempt> {
     aof::remove_part(folder)?;
     let bytes = match Aof::read(folder) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => 0,
-        aof => aof?.command_bytes()?,
+        aof => aof?.tidy()?.command_bytes()?,
     };
     let file = folder.join(ATTEMPTS);
     let failed = fs::read_to_string(&file)
@@ -123,10 +133,10 @@ fn next_attempt(folder: &Path) -> io::Result<Attempt> {
 
 /// After the whole AOF comes half of it, and then a quarter of each part that failed.
 fn attempt(bytes: u64, failed: u32) -> Attempt {
-    match bytes
-        .checked_shr((2 * failed).saturating_sub(1))
-        .unwrap_or(0)
-    {
+    if failed >= FAILURES_MAX {
+        return Attempt::Unguarded;
+    }
+    match bytes >> (2 * failed).saturating_sub(1) {
         ..PART_MIN => Attempt::Unguarded,
         _ if failed == 0 => Attempt::Whole,
         part => Attempt::Part(part),

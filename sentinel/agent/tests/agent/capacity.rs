@@ -13,8 +13,8 @@ use crate::incidents::{SLOW_FORK, charge, write_empty_cgroup};
 use crate::port::free_port;
 use crate::process::{Pod, Process, ask, folder, wait_for};
 
-const PERCENTAGE: &str = "auto-aof-rewrite-percentage";
-const TAKEN_OVER: &str = "1000026381";
+const LEAST_SIZE: &str = "auto-aof-rewrite-min-size";
+const TAKEN_OVER: &str = "1125899906842625";
 
 fn limited<'a>(name: &'a str, lines: &'a str) -> Pod<'a> {
     write_empty_cgroup(name);
@@ -42,22 +42,17 @@ fn the_agent_starts_the_rewrites_and_gives_them_back_if_it_may_not() {
     agent.becomes(200, "master");
     agent.ask(&["ACL", "SETUSER", "agent", "+bgrewriteaof"]);
     wait_for("the take-over", || {
-        setting(&agent, PERCENTAGE) == TAKEN_OVER
+        setting(&agent, LEAST_SIZE) == TAKEN_OVER
     });
-    // Redis 7.0 takes the size of its first base for 1 byte, and would find any growth large enough.
-    agent.ask(&["BGREWRITEAOF"]);
-    agent.logs("Background AOF rewrite finished successfully");
     overwrite(&agent);
     agent.logs("started a fork");
-    wait_for("the rewrite", || {
-        agent.log().matches("rewrite finished successfully").count() == 2
-    });
+    agent.logs("Background AOF rewrite finished successfully");
     assert!(!agent.log().contains("Starting automatic rewriting"));
 
     agent.ask(&["ACL", "SETUSER", "agent", "-bgrewriteaof"]);
     overwrite(&agent);
     agent.logs("Starting automatic rewriting");
-    assert_eq!(setting(&agent, PERCENTAGE), "100");
+    assert_eq!(setting(&agent, LEAST_SIZE), "67108864");
 }
 
 #[test]
@@ -66,12 +61,12 @@ fn a_configured_trigger_of_rewrites_stays() {
     let agent = pod.start();
     agent.becomes(200, "master");
     wait_for("the take-over", || {
-        setting(&agent, PERCENTAGE) == TAKEN_OVER
+        setting(&agent, LEAST_SIZE) == TAKEN_OVER
     });
-    pod.lines = "appendonly yes\nauto-aof-rewrite-min-size 1gb\n";
+    pod.lines = "appendonly yes\nauto-aof-rewrite-percentage 300\n";
     pod.configure();
     wait_for("the server's trigger", || {
-        setting(&agent, PERCENTAGE) == "100"
+        setting(&agent, LEAST_SIZE) == "67108864"
     });
 }
 
@@ -208,15 +203,17 @@ fn a_replay_that_nears_the_limit_is_compacted_in_parts() {
     let agent = pod.start();
     agent.becomes(200, "master");
     let digest = write_aof(&agent);
-    let slowly = format!("{AOF}key-load-delay 300\n");
+    // A replica reports its role while it loads.
+    let slowly = format!("{AOF}key-load-delay 300\nreplicaof 127.0.0.1 1\n");
     pod.lines = &slowly;
     pod.configure();
     agent.kill_server();
-    agent.becomes(503, "the server is loading its data");
+    agent.waits_for_info("\nloading:1");
+    agent.becomes(503, "waiting for the Dukes");
     charge("replay", "kernel", 950);
     agent.logs("compacting its beginning");
     charge("replay", "kernel", 0);
-    agent.becomes(200, "master");
+    agent.waits_for_info("\nloading:0");
     assert_eq!(agent.ask(&["DEBUG", "DIGEST"]), Some(digest));
     assert_eq!(agent.incident("OutOfMemory"), None);
 }

@@ -3,7 +3,10 @@
 use crate::{
     api::{
         MemorySpec,
-        directive::{is_same, value::size},
+        directive::{
+            is_same,
+            value::{is_from_agent, size},
+        },
         gate::Limits,
         quantity,
         resolved::{Data, Storage},
@@ -140,19 +143,11 @@ impl Request {
 
 /// Whether a server that has a `present` value needs no request for the `desired` one.
 ///
-/// The agent may have lowered `maxmemory` against fragmentation, or fitted `maxmemory-clients` to the data and the connections.
-/// It marks such a size with an extra byte, and restores the configured one itself. The same holds for the default trigger of AOF
-/// rewrites, which it replaces with its own schedule.
+/// The agent may have lowered `maxmemory` against fragmentation, fitted `maxmemory-clients` to the data and the connections, or
+/// taken the AOF rewrites over. It restores the configured value itself. A lower `maxmemory` cannot wait for that.
 pub(crate) fn is_applied(directive: &str, desired: &str, present: &str) -> bool {
-    let sizes = size(desired).zip(size(present));
-    let marked = sizes.filter(|(_, present)| present % MIB == 1);
-    is_same(directive, desired, present)
-        || match directive {
-            MAX_MEMORY => marked.is_some_and(|(desired, present)| present < desired),
-            CLIENTS => marked.is_some(),
-            "auto-aof-rewrite-percentage" => (desired, present) == ("100", "1000026381"),
-            _ => false,
-        }
+    let can_wait = directive != MAX_MEMORY || size(present) < size(desired);
+    is_same(directive, desired, present) || (is_from_agent(directive, present) && can_wait)
 }
 
 fn disk_limit(data: &Data) -> Option<u64> {

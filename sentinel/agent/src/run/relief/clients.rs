@@ -17,9 +17,10 @@ const COUNT_DEFAULT: u64 = 10_000;
 /// The buffers of a connection in its first seconds, and of an active one after that.
 const NEW_BYTES: u64 = 42 << 10;
 const ACTIVE_BYTES: u64 = 23 << 10;
-/// Changes are made in steps of this many bytes, and of this many connections.
+/// The limit changes in steps of this many bytes.
 const BYTES_STEP: u64 = 4 * MIB;
-const COUNT_STEP: u64 = 256;
+/// Fewer connections leave `maxclients` alone.
+const CROWD: u64 = 256;
 /// The operator's default share of the limit. A larger one is the user's choice, and is never lowered.
 const DEFAULT_PERCENT: u64 = 12;
 /// A replica holds a request as input, as data and in its backlog, and twice more while it writes it to an AOF.
@@ -45,6 +46,8 @@ pub(super) struct Clients {
     /// The values that the agent has set in place of the configured ones.
     bytes: Option<u64>,
     count: Option<u64>,
+    /// The last `maxclients` that the agent has sent. A busy server may have applied it without a reply in time.
+    requested: Option<u64>,
 }
 
 impl Clients {
@@ -75,8 +78,16 @@ impl Clients {
             .map(|it| it.bytes)
             .filter(|it| Some(*it) != configured);
         let bytes = bytes.map(|it| it / MIB * MIB + 1);
-        let count = limits.map(|it| it.count);
+        // The operator sets a new directive before the mounted file has it.
+        let present = info.number(COUNT);
+        self.count = [self.count, self.requested]
+            .into_iter()
+            .flatten()
+            .find(|it| *it == present);
+        let is_own = self.count.is_some() || present == COUNT_DEFAULT;
+        let count = limits.map(|it| it.count).filter(|_| is_own);
         let count = count.filter(|it| *it < COUNT_DEFAULT && self.configured_count.is_none());
+        self.requested = count.or(self.requested);
         let default_count = COUNT_DEFAULT.to_string();
         for (name, desired, applied, configured, default) in [
             (TOTAL, bytes, &mut self.bytes, &self.configured_bytes, "0"),
@@ -134,12 +145,14 @@ fn limits(info: Info<'_>, earlier: u64, configured: u64, limit: u64) -> Limits {
     let room = unused.max(configured - large);
     let present = taken.clamp(count * ACTIVE_BYTES, count * NEW_BYTES);
     let expected = present + 2 * count.saturating_sub(earlier) * NEW_BYTES;
+    // The server also counts its replicas and its links to the cluster.
+    let open = count + info.number("connected_slaves") + info.number("cluster_connections");
     let spare = (large + room).saturating_sub(present + BYTES_STEP) / NEW_BYTES;
-    let is_crowded = count >= COUNT_STEP && taken >= count * ACTIVE_BYTES / 2;
+    let is_crowded = count >= CROWD && taken >= count * ACTIVE_BYTES / 2;
     Limits {
         bytes: large + (expected / BYTES_STEP * BYTES_STEP).min(room),
         count: if is_crowded {
-            (count + spare / COUNT_STEP * COUNT_STEP).min(COUNT_DEFAULT)
+            (open + spare).min(COUNT_DEFAULT)
         } else {
             COUNT_DEFAULT
         },
@@ -160,9 +173,9 @@ mod tests {
             ("a full cache", (400, 0), (9, 9, 0), 55, (47, 10_000)),
             ("the user's share", (400, 1), (9, 9, 0), 100, (100, 10_000)),
             ("one large reply", (200, 1), (9, 9, 50), 55, (55, 10_000)),
-            ("busy", (200, 1), (2000, 2000, 44), 55, (99, 6864)),
-            ("a storm", (200, 1), (9, 500, 20), 55, (115, 6132)),
-            ("busy and full", (400, 1), (2000, 2000, 44), 55, (55, 2000)),
+            ("busy", (200, 1), (2000, 2000, 44), 55, (99, 7021)),
+            ("a storm", (200, 1), (9, 500, 20), 55, (115, 6205)),
+            ("busy and full", (400, 1), (2000, 2000, 44), 55, (55, 2148)),
             (
                 "idle and full",
                 (400, 1),

@@ -21,17 +21,15 @@ use crate::status::turns::{Request, TURN, Turn};
 const PERIOD: Duration = Duration::from_millis(200);
 /// How often the agent compares the server's configuration with its own changes.
 const CONFIGURATION_PERIOD: Duration = Duration::from_secs(5);
-const PERCENTAGE: &str = "auto-aof-rewrite-percentage";
-const SERVER_DEFAULT: &str = "100";
-/// A growth that no AOF reaches. The operator recognises this value, and does not revert it.
-const TAKEN_OVER: &str = "1000026381";
+const LEAST_SIZE: &str = "auto-aof-rewrite-min-size";
+const SERVER_DEFAULT: &str = "67108864";
+/// A pebibyte, which no AOF reaches. The operator recognises the extra byte, and does not revert the value.
+const TAKEN_OVER: &str = "1125899906842625";
 
 #[derive(Debug)]
 pub(in crate::run) struct Forks {
     pub(in crate::run) settings: Settings,
     pub(in crate::run) peers: Peers,
-    /// The kubelet may limit an `emptyDir` to less than the free space of its file system.
-    pub(in crate::run) is_ephemeral: bool,
 }
 
 /// What the agent knows of one process of the server.
@@ -72,7 +70,7 @@ impl Forks {
             } else {
                 memory.activity().may_lag = false;
             }
-            if has_news && let Some((command, need)) = self.due(relief, info, &mut process) {
+            if has_news && let Some((command, need)) = due(relief, info, &mut process) {
                 // A master that has no agent, such as the mover of a standby, gives no turns.
                 let turn = self.request(relief, info, false).await;
                 if turn != Some(Turn::Denied) || need == Need::Urgent {
@@ -120,39 +118,22 @@ impl Forks {
             process.has_default_snapshots = points.as_deref() == Some(schedule::SAVE_POINTS);
             return;
         }
-        let (Some(present), Ok(configured), Ok(least)) = (
-            server.setting(PERCENTAGE).await,
-            supervisor.directive(PERCENTAGE),
-            supervisor.directive("auto-aof-rewrite-min-size"),
+        let (Some(present), Ok(configured), Ok(growth)) = (
+            server.setting(LEAST_SIZE).await,
+            supervisor.directive(LEAST_SIZE),
+            supervisor.directive("auto-aof-rewrite-percentage"),
         ) else {
             return;
         };
-        let is_free = configured.is_none() && least.is_none() && !process.is_denied;
+        let is_free = configured.is_none() && growth.is_none() && !process.is_denied;
         process.schedules_rewrites = match present.as_str() {
-            SERVER_DEFAULT if is_free => server.set(PERCENTAGE, TAKEN_OVER).await,
+            SERVER_DEFAULT if is_free => server.set(LEAST_SIZE, TAKEN_OVER).await,
             TAKEN_OVER if !is_free => {
                 let value = configured.as_deref().unwrap_or(SERVER_DEFAULT);
-                !server.set(PERCENTAGE, value).await
+                !server.set(LEAST_SIZE, value).await
             }
             other => other == TAKEN_OVER,
         };
-    }
-
-    fn due(
-        &self,
-        relief: &Relief,
-        info: Info<'_>,
-        process: &mut Process,
-    ) -> Option<(&'static str, Need)> {
-        if info.number("aof_enabled") == 0 {
-            let is_due =
-                process.has_default_snapshots && schedule::is_snapshot_due(info, SystemTime::now());
-            return is_due.then_some(("BGSAVE", Need::Due));
-        }
-        let disk = relief.status.disk().filter(|_| !self.is_ephemeral);
-        let available = disk.map(|it| it.available);
-        let need = process.rewrites.need(info, available, Instant::now())?;
-        process.schedules_rewrites.then_some(("BGREWRITEAOF", need))
     }
 
     /// `None` if the master's agent does not answer.
@@ -175,6 +156,20 @@ impl Forks {
         let page = Box::pin(self.peers.query(master, "/fork-turn", &parameters));
         Turn::parse(&page.await?)
     }
+}
+
+fn due(relief: &Relief, info: Info<'_>, process: &mut Process) -> Option<(&'static str, Need)> {
+    if info.number("aof_enabled") == 0 {
+        let is_due =
+            process.has_default_snapshots && schedule::is_snapshot_due(info, SystemTime::now());
+        return is_due.then_some(("BGSAVE", Need::Due));
+    }
+    let need = process
+        .rewrites
+        .need(info, relief.disk_space(), Instant::now())?;
+    // A server does not defragment while it has a fork.
+    let can_wait = need == Need::Due && relief.supervisor.memory.activity().is_fragmented;
+    (process.schedules_rewrites && !can_wait).then_some(("BGREWRITEAOF", need))
 }
 
 async fn start(relief: &Relief, command: &str, process: &mut Process) {

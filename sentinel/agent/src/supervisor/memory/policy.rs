@@ -23,10 +23,10 @@ const FORK_MARGIN_MIN: u64 = 16 * MIB;
 const LEAK_MAX: u64 = 2 * MIB;
 /// A suspension ends when the server's last answer is this old, so that its clients and the Dukes get theirs in time.
 const SILENCE_MAX: Duration = Duration::from_millis(300);
-/// A replica holds the writes of its lag three times while it applies them: as input, and twice as its AOF buffer grows.
-const LAG_COPIES: u64 = 3;
+/// A replica holds its lag four times while it applies it: as input, as new data, and twice as its AOF buffer grows.
+const LAG_COPIES: u64 = 4;
 /// The allocator also keeps the smaller buffers that those have outgrown, up to this size.
-const OUTGROWN_MAX: u64 = 16 * MIB;
+const OUTGROWN_MAX: u64 = 12 * MIB;
 /// The pause of a replica that lags. If it expired during the fork, the whole lag would copy pages at once.
 pub(crate) const LAG_PAUSE: Duration = Duration::from_millis(200);
 /// For how long a replica counts as catching up after its lag has ended early.

@@ -18,6 +18,8 @@ pub(super) const PART_FOLDER: &str = "replay-part";
 pub(super) const SAVED_BASE: &str = "temp-0.rdb";
 /// Like the snapshot, it has a name that the agent removes before each start.
 const SAVED_REST: &str = "temp-rewriteaof-0.aof";
+/// Marks the name of a file with the rest of the commands.
+const REST: &str = ".after-";
 const PART: &str = "part.aof";
 /// The last command does not exist, so that the load fails if the server has not exited.
 const ENDING: &[u8] = b"*1\r\n$4\r\nSAVE\r\n*3\r\n$8\r\nSHUTDOWN\r\n$6\r\nNOSAVE\r\n$3\r\nNOW\r\n*1\r\n$5\r\nABORT\r\n";
@@ -82,6 +84,17 @@ impl Aof {
             base,
             increments,
         })
+    }
+
+    /// Removes the rest that an interrupted [`Part::commit`] has left. The server overwrites its base at the next rewrite.
+    pub(super) fn tidy(self) -> io::Result<Self> {
+        for file in fs::read_dir(self.path(""))? {
+            let name = file?.file_name().to_string_lossy().into_owned();
+            if name.contains(REST) && self.increments.iter().all(|it| it.name != name) {
+                fs::remove_file(self.path(&name))?;
+            }
+        }
+        Ok(self)
     }
 
     pub(super) fn command_bytes(&self) -> io::Result<u64> {
@@ -154,10 +167,7 @@ impl Part {
 
         let sequence = aof.base.as_ref().map_or(1, |it| it.sequence + 1);
         let base_name = format!("appendonly.aof.{sequence}.base.rdb");
-        let rest_name = format!(
-            "appendonly.aof.{}.after-{sequence}.incr.aof",
-            split.sequence
-        );
+        let rest_name = format!("appendonly.aof.{}{REST}{sequence}.incr.aof", split.sequence);
         fs::rename(saved, aof.path(&base_name))?;
         fs::rename(rest, aof.path(&rest_name))?;
         let replaced = || aof.base.iter().chain(replaced);

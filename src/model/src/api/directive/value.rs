@@ -120,6 +120,17 @@ pub fn default_value(directive: &str) -> Option<&'static str> {
         .map(|(_, value)| *value)
 }
 
+/// Whether a server's value is one that its agent has set for a time. The agent marks a size with one byte beyond a whole mebibyte.
+#[must_use]
+pub fn is_from_agent(directive: &str, present: &str) -> bool {
+    let names = [
+        "auto-aof-rewrite-min-size",
+        "maxmemory",
+        "maxmemory-clients",
+    ];
+    names.contains(&directive) && size(present).is_some_and(|it| it % (1 << 20) == 1)
+}
+
 /// The buffer limits that an agent sets while it sheds clients. It restores the previous ones itself.
 const SHEDDING_LIMITS: [&str; 3] = ["65536", "0", "26381"];
 

@@ -314,11 +314,9 @@ fn a_spare_replica_lags_instead_of_pausing_the_master_until_its_lag_fills_the_me
         may_lag: true,
         ..master()
     };
-    for (lag, is_delayed, expected) in [
-        (4, false, None),
-        (8, true, None),
-        (11, true, Some(StopFork)),
-    ] {
+    for (lag, is_delayed, expected) in
+        [(4, false, None), (7, true, None), (9, true, Some(StopFork))]
+    {
         let mut policy = Policy::default();
         braked(&mut policy, &[200, 212], spare);
         let lag = lag * MIB;

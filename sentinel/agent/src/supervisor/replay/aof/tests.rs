@@ -116,7 +116,8 @@ fn an_aof_is_split_between_commands_and_keeps_its_database() {
         fs::write(folder.join(SAVED_BASE), "new").unwrap();
         part.commit().unwrap();
         assert_eq!(rest(&folder), commands(second), "{name}");
-        let aof = Aof::read(&folder).unwrap();
+        fs::write(folder.join(LOG).join("x.after-9.incr.aof"), "left").unwrap();
+        let aof = Aof::read(&folder).unwrap().tidy().unwrap();
         assert_eq!(
             fs::read(aof.path(&aof.base.as_ref().unwrap().name)).unwrap(),
             b"new"

@@ -106,7 +106,11 @@ fn from_file(job: &mut Conversion, text: Option<&str>) -> BTreeMap<String, Strin
 fn changed(name: &str, present: &str, is_named: bool) -> Option<String> {
     let is_ours = name != "save" && value::OURS.iter().any(|(ours, _)| *ours == name);
     let is_managed = MANAGED.iter().any(|it| name.starts_with(it)) || name == "maxmemory";
-    if is_ours || is_managed || directive::refusal(name).is_some() {
+    if is_ours
+        || is_managed
+        || value::is_from_agent(name, present)
+        || directive::refusal(name).is_some()
+    {
         return None;
     }
     let default = value::default_value(name).or_else(|| (name == "databases").then_some("16"));
