@@ -138,6 +138,9 @@ networking.networkPolicy.clients.0.podSelector: *selector
 
 services.additional:
   with: { services: { additional: [{ name: old, target: Master }] } }
+services.additional.0.tlsPort:
+  with: { tls: {} }
+  ignore: ["^secrets/pipeline-oolong-(binding|ca|tls)/"]
 services.discovery.trafficDistribution: &distribution { values: [PreferClose, PreferSameNode] }
 services.master.trafficDistribution: *distribution
 services.replicas.trafficDistribution: *distribution
