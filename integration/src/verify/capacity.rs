@@ -98,9 +98,9 @@ pub async fn run(plan: &Plan) -> Result<bool> {
     });
     let passed = passed.into_inner();
     let failed = plan.seeds.end - plan.seeds.start - passed;
-    let word = if failed == 0 { "ok" } else { "FAILED" };
+    let verdict = if failed == 0 { "ok" } else { "FAILED" };
     progress::print(&format!(
-        "test result: {word}. {passed} passed; {failed} failed"
+        "test result: {verdict}. {passed} passed; {failed} failed"
     ));
     Ok(failed == 0)
 }

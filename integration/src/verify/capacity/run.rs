@@ -66,7 +66,10 @@ fn play(schedule: &Schedule, programs: &Programs, site: &Site, folder: &Path) ->
                 // An OOM kill explains why a write failed.
                 group.check().and(outcome)
             }
-            Step::Fork(fork) => under_load(&mut group, &mut workload, fork, password),
+            Step::Fork(fork) => {
+                let has_bulk_load = schedule.seed % 4 == 1;
+                under_load(&mut group, &mut workload, fork, has_bulk_load, password)
+            }
             Step::Crash(target) => reload(schedule, &mut group, &mut workload, target, true),
             Step::Restart(target) => reload(schedule, &mut group, &mut workload, target, false),
         };
@@ -98,12 +101,20 @@ fn under_load(
     group: &mut Group,
     workload: &mut Workload,
     fork: Fork,
+    has_bulk_load: bool,
     password: &str,
 ) -> Result<()> {
     let (master, is_done) = (group.settle()?, AtomicBool::new(false));
     let replica = select(group, master, Target::Replica)[0];
     thread::scope(|scope| {
-        let load = scope.spawn(|| workload.overwrite_until(&is_done));
+        let load = scope.spawn(|| {
+            if has_bulk_load {
+                // The fork has to begin first.
+                thread::sleep(Duration::from_millis(200));
+                workload.bulk_load()?;
+            }
+            workload.overwrite_until(&is_done)
+        });
         let outcome = match fork {
             Fork::Save(target) => complete(group, &select(group, master, target), "BGSAVE"),
             Fork::Rewrite(target) => {

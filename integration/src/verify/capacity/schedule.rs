@@ -230,8 +230,8 @@ impl fmt::Display for Schedule {
 impl fmt::Display for Step {
     fn fmt(&self, to: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Write(Phase::Fill(shape, share)) => write!(to, "fill to {share}%: {shape:?}"),
-            Self::Write(Phase::Refill(shape, share)) => write!(to, "refill to {share}%: {shape:?}"),
+            Self::Write(Phase::Fill(shape, level)) => write!(to, "fill to {level}%: {shape:?}"),
+            Self::Write(Phase::Refill(shape, level)) => write!(to, "refill to {level}%: {shape:?}"),
             Self::Write(Phase::Thin) => write!(to, "delete 7 keys of 8"),
             Self::Write(Phase::Burst) => write!(to, "overwrite at full speed"),
             Self::Write(Phase::Pipe) => write!(to, "overwrite without waiting for replies"),

@@ -193,6 +193,17 @@ impl Workload {
         }
     }
 
+    /// Overwrites keys as `redis-cli --pipe` does. The server must not disconnect it.
+    pub(super) fn bulk_load(&mut self) -> Result<()> {
+        let earlier = self.disconnects;
+        self.run(Phase::Pipe)?;
+        ensure!(
+            self.disconnects == earlier,
+            "the bulk load was disconnected"
+        );
+        Ok(())
+    }
+
     /// Overwrites up to 10,000 random elements a second until `is_done`, or for 20 s.
     pub(super) fn overwrite_until(&mut self, is_done: &AtomicBool) -> Result<()> {
         let start = Instant::now();

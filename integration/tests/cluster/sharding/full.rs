@@ -37,7 +37,7 @@ async fn delays_cancel_no_migration_on_redis() -> Result<()> {
             .await?;
         let keys = demo.ask(&master, &["DBSIZE"]).await?;
         let overwrite = async {
-            loop {
+            for _ in 0..1000 {
                 let words = ["-r", "100", "-i", "0.02", "EVAL", WRITE, "0", &keys];
                 // Scripts fail once some of their keys have moved.
                 drop(demo.ask(&master, &words).await);
@@ -52,7 +52,7 @@ async fn delays_cancel_no_migration_on_redis() -> Result<()> {
             demo.settled().await
         };
         tokio::select! {
-            () = Box::pin(overwrite) => {}
+            () = Box::pin(overwrite) => anyhow::bail!("the writes have ended first"),
             done = Box::pin(step("add a shard", reshard)) => done?,
         }
         let log = demo

@@ -62,10 +62,8 @@ impl Forks {
                 let turn = self.request(relief, info, true).await;
                 answered = turn.map_or(answered, |_| Instant::now());
                 let mut activity = memory.activity();
-                let is_allowed = turn
-                    .map_or(activity.may_lag && answered.elapsed() < TURN / 2, |it| {
-                        it == Turn::Spare
-                    });
+                let continues = activity.may_lag && answered.elapsed() < TURN / 2;
+                let is_allowed = turn.map_or(continues, |it| it == Turn::Spare);
                 activity.may_lag = is_allowed && activity.may_pause && !info.is_master();
             } else {
                 memory.activity().may_lag = false;
