@@ -22,7 +22,7 @@ async fn delays_cancel_no_migration_on_redis() -> Result<()> {
     data["image"] = json!(REDIS_8_8.image);
     data["resources"] = json!({ "limits": { "memory": "256Mi" } });
     // A slow fork runs short of memory on any machine.
-    data["config"] = json!({ "rdb-key-save-delay": "-10" });
+    data["config"] = json!({ "rdb-key-save-delay": "10" });
     let demo = Sharded::begin(&bed, "full-resharding", &spec).await?;
     diagnosed(&bed, &demo.scene, async {
         step("create", demo.settled()).await?;

@@ -27,7 +27,7 @@ fn limited<'a>(name: &'a str, lines: &'a str) -> Pod<'a> {
 
 fn setting(server: &Process, name: &str) -> String {
     let reply = server.ask(&["CONFIG", "GET", name]).unwrap();
-    texts(&reply).pop().unwrap().to_string()
+    texts(&reply).pop().unwrap()
 }
 
 /// Adds 66 MiB to the AOF, and 1 MiB to the data.

@@ -38,6 +38,8 @@ pub(super) struct Case {
     pub(super) sizes: &'static str,
     /// The share of `maxmemory` that is filled.
     pub(super) percent: u8,
+    /// Overwrites a second, or 0 for as many as possible.
+    pub(super) rate: u32,
 }
 
 impl Case {
@@ -50,6 +52,7 @@ impl Case {
             spec: json!({ "noPassword": true, "pipeline": { "replicas": 3, "resources": resources } }),
             is_sharded: false,
             sizes: "1000",
+            rate: 0,
             percent: 99,
         }
     }
@@ -228,7 +231,8 @@ impl<'a> Full<'a> {
                 self.keys
             };
             let mut command = self.client("load", &dukes)?;
-            command.args(["--sentinel", "--rate", "0", "--keys", &keys.to_string()]);
+            command.args(["--sentinel", "--keys", &keys.to_string()]);
+            command.args(["--rate", &case.rate.to_string()]);
             let load = Load::start(command).await?;
             let recovery = async {
                 work.await?;

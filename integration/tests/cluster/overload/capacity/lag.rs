@@ -31,6 +31,7 @@ async fn kill_during_forks(mut case: Case, allowed: u32) -> Result<()> {
     let group = Group::of(&bed, bed.scene(case.namespace).await?);
     group.scene.apply(CLAIM).await?;
     case.spec["backup"] = json!({ "store": { "claimName": "backups" } });
+    case.rate = 3000;
     diagnosed(&bed, &group.scene, async {
         let full = Box::pin(Full::create(&group, case)).await?;
         for fork in ["BGREWRITEAOF", "backup"] {
@@ -49,7 +50,7 @@ async fn kill_during(full: &Full<'_>, fork: &str) -> Result<()> {
     replicas.retain(|it| it.name != master);
     for replica in &replicas {
         group
-            .set(&replica.name, ("rdb-key-save-delay", "-20"))
+            .set(&replica.name, ("rdb-key-save-delay", "-2"))
             .await?;
     }
     let start = async {
@@ -77,12 +78,13 @@ async fn kill_during(full: &Full<'_>, fork: &str) -> Result<()> {
             anyhow::bail!("none does")
         })
         .await?;
-        bed.kill_server(scene, &master).await?;
+        // The fork keeps its own copy of the setting.
         for replica in &replicas {
             group
                 .set(&replica.name, ("rdb-key-save-delay", "0"))
                 .await?;
         }
+        bed.kill_server(scene, &master).await?;
         group.has_another_master(&master).await?;
         let successor = scene.view("demo").await?.master;
         ensure!(successor != lagging, "{lagging} was promoted with its lag");

@@ -88,8 +88,8 @@ pub(super) struct Pace {
 }
 
 impl Pace {
-    /// For work that began at the `first` sample, and has to end below `stop`. It takes `least` or longer.
-    pub(super) fn new(first: Sample, least: Duration, stop: u64, limit: u64) -> Self {
+    /// For work that began at the `first` sample, and has to end below `stop`.
+    pub(super) fn new(first: Sample, stop: u64, limit: u64) -> Self {
         let (began, used, limit) = (first.at.as_secs_f64(), first.used as f64, limit as f64);
         let ceiling = stop as f64 - (limit / 100.0).max(STEP_MAX);
         let line = (used + (ceiling - used).max(0.0) * FIRST_SHARE).max(limit * UNPACED_SHARE);
@@ -99,12 +99,17 @@ impl Pace {
             began,
             sampled: began,
             expected_end: began + ASSUMED_START + used / ASSUMED_SPEED,
-            earliest_end: began + least.as_secs_f64(),
+            earliest_end: began,
             progress: (first.progress, first.progress),
             advanced: None,
             delayed_until: None,
             average: None,
         }
+    }
+
+    /// Expects the work to take `least` or longer.
+    pub(super) fn expect(&mut self, least: Duration) {
+        self.earliest_end = self.began + least.as_secs_f64();
     }
 
     /// Takes a sample. Returns a delay if one has to begin now.

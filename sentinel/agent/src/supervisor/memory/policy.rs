@@ -19,7 +19,8 @@ const WINDOW: Duration = Duration::from_millis(200);
 const KILL_MARGIN_MIN: u64 = 2 * MIB;
 const KILL_MARGIN_MAX: u64 = 32 * MIB;
 const FORK_MARGIN_MIN: u64 = 16 * MIB;
-/// If memory grows by more than this during a delay, the pause does not hold the writes.
+/// If memory grows by more than this during a delay, the pause does not hold the writes. A full sync allows four times as
+/// much, because a suspension would hold it up.
 const LEAK_MAX: u64 = 2 * MIB;
 /// A suspension ends when the server's last answer is this old, so that its clients and the Dukes get theirs in time.
 const SILENCE_MAX: Duration = Duration::from_millis(300);
@@ -62,6 +63,8 @@ struct Fork {
     /// The anonymous bytes when it was first seen.
     anonymous: u64,
     state: State,
+    length: Duration,
+    is_sync: bool,
     is_stopped: bool,
 }
 
@@ -110,8 +113,9 @@ pub(super) struct Policy {
     recent: VecDeque<(Duration, u64)>,
     fork: Option<Fork>,
     pacing: Option<Pacing>,
-    /// How long the next fork is expected to take: as long as the last one ran, or twice as long if that was stopped.
-    fork_length: Duration,
+    /// How long the next fork is expected to take: as long as the last one ran, or twice as long if that was stopped. The
+    /// second is for a full sync, which also waits for the replica.
+    fork_lengths: [Duration; 2],
     /// Whether memory grew during a pause since the last complete fork. The server keeps reading from a paused client, so a
     /// bulk load fills its input buffer until the server disconnects it.
     pauses_leak: bool,
@@ -165,9 +169,11 @@ impl Policy {
         // What the present growth would add while the scheduler keeps the guard waiting.
         let overshoot = (usage.used.saturating_sub(oldest) / 8).min(kill_margin_max(usage.limit));
 
-        let ended = self.fork.take_if(|it| Some(it.pid) != fork);
-        if ended.is_some_and(|it| !it.is_stopped) {
-            (self.pauses_leak, self.lag_was_withdrawn) = (false, false);
+        if let Some(ended) = self.fork.take_if(|it| Some(it.pid) != fork) {
+            let factor = 1 + u32::from(ended.is_stopped);
+            self.fork_lengths[usize::from(ended.is_sync)] = ended.length * factor;
+            self.pauses_leak &= ended.is_stopped;
+            self.lag_was_withdrawn &= ended.is_stopped;
         }
         if let Some(pid) = fork {
             let is_behind = activity.is_catching_up || now < self.catches_up_until;
@@ -180,6 +186,8 @@ impl Policy {
                 } else {
                     State::Current
                 },
+                length: Duration::ZERO,
+                is_sync: false,
                 is_stopped: false,
             });
             // The server may fit once its fork is gone.
@@ -291,15 +299,20 @@ impl Policy {
                 used: fork.map_or(usage.used, |it| it.baseline),
                 ..sample
             };
-            let least = fork.map_or(Duration::ZERO, |_| self.fork_length);
             let stop = fork_threshold(fork.map_or(0, |it| it.baseline), usage.limit);
             Pacing {
                 fork: pid,
-                pace: Pace::new(first, least, stop, usage.limit),
+                pace: Pace::new(first, stop, usage.limit),
                 delayed_until: Duration::ZERO,
                 used_at_delay: usage.used,
             }
         });
+        if let Some(fork) = &mut self.fork {
+            fork.is_sync |= activity.is_syncing;
+            pacing
+                .pace
+                .expect(self.fork_lengths[usize::from(fork.is_sync)]);
+        }
         let mut delay = pacing.pace.delay(sample);
         if let Some(fork) = &mut self.fork {
             let may_lag = activity.may_lag && !self.lag_was_withdrawn && !fork.is_stopped;
@@ -308,12 +321,13 @@ impl Policy {
                 fork.state = State::Lagging;
                 pacing.pace.advance();
             }
-            self.fork_length = pacing.pace.elapsed() * (1 + u32::from(fork.is_stopped));
+            fork.length = pacing.pace.elapsed();
         }
         if let Some(delay) = delay {
             (pacing.delayed_until, pacing.used_at_delay) = (now + delay, usage.used);
         }
-        Some((pacing.delayed_until, pacing.leaked(now, usage) > LEAK_MAX))
+        let most = LEAK_MAX * if activity.is_syncing { 4 } else { 1 };
+        Some((pacing.delayed_until, pacing.leaked(now, usage) > most))
     }
 
     /// The time until the next sample: too short to use up the free memory, or what pacing has handed out of it.

@@ -173,7 +173,7 @@ mod tests {
             need.inspect(|_| rewrites.attempt(now)).is_some()
         });
         assert_eq!(
-            Vec::from_iter(attempts),
+            attempts.collect::<Vec<_>>(),
             [0, 2, 6, 14, 30, 62, 126, 246, 366]
         );
     }

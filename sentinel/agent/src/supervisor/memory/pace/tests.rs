@@ -28,7 +28,7 @@ fn stalling_fork(base: u64, length: u32, demand: u64, stall: u32) -> Outcome {
         progress: f64::from(reported(millisecond)) / f64::from(length),
     };
     let (mut used, mut outcome, mut resumes) = (base << 20, Outcome::default(), Duration::ZERO);
-    let mut pace = Pace::new(sample(0, used), Duration::ZERO, STOP, LIMIT);
+    let mut pace = Pace::new(sample(0, used), STOP, LIMIT);
     for millisecond in 1..length {
         let at = Duration::from_millis(millisecond.into());
         if at >= resumes {
@@ -93,7 +93,7 @@ fn one_large_burst_among_small_ones_causes_no_long_delay() {
         used: 420 << 20,
         progress: 0.0,
     };
-    let mut pace = Pace::new(sample, Duration::ZERO, STOP, LIMIT);
+    let mut pace = Pace::new(sample, STOP, LIMIT);
     sample.used += pace.allowance(sample.used);
     let delays = [512, 512, 512, 2048, 512].map(|kibibytes| {
         sample.used += kibibytes << 10;
@@ -129,7 +129,8 @@ fn no_report_hands_out_the_memory_of_a_fork_that_is_known_to_be_slow_or_was_just
             used: 420 << 20,
             progress,
         };
-        let mut pace = Pace::new(sample(0, 0.0), Duration::from_secs(least), STOP, LIMIT);
+        let mut pace = Pace::new(sample(0, 0.0), STOP, LIMIT);
+        pace.expect(Duration::from_secs(least));
         pace.delay(sample(millisecond, 0.9));
         pace.delay(sample(millisecond + 200, 0.9));
         let allowance = pace.allowance(420 << 20) >> 20;
@@ -144,7 +145,7 @@ fn a_container_that_is_full_already_still_takes_writes() {
         used,
         progress: 0.0,
     };
-    let mut pace = Pace::new(sample(0, LIMIT), Duration::ZERO, STOP, LIMIT);
+    let mut pace = Pace::new(sample(0, LIMIT), STOP, LIMIT);
     assert_eq!(pace.delay(sample(1, LIMIT + (1 << 19))), None);
     let delays = [(2, 20), (3, 40)].map(|(at, more)| pace.delay(sample(at, LIMIT + (more << 20))));
     assert_eq!(delays, [40, 750].map(|it| Some(Duration::from_millis(it))));

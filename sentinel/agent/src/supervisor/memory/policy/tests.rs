@@ -270,7 +270,7 @@ fn the_server_is_suspended_where_a_pause_does_harm_or_does_not_hold() {
         ("a bulk load", [200, 212, 215], master(), (false, true)),
         (
             "the same in a full sync",
-            [200, 212, 215],
+            [200, 212, 221],
             syncing,
             (true, true),
         ),

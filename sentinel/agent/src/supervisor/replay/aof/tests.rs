@@ -54,6 +54,36 @@ fn rest(folder: &Path) -> String {
     aof.increments.iter().map(read).collect()
 }
 
+fn assert_split(name: &str, increments: &[&str], bytes: u64, [first, second]: [&str; 2]) {
+    let folder = aof(name, increments);
+    let part = Aof::read(&folder).unwrap().write_part(bytes).unwrap();
+    let loaded = fs::read(folder.join(PART_FOLDER).join(PART)).unwrap();
+    assert_eq!(
+        loaded,
+        [commands(first).as_bytes(), ENDING].concat(),
+        "{name}"
+    );
+    assert_eq!(
+        fs::read(folder.join(PART_FOLDER).join("base")).unwrap(),
+        b"old"
+    );
+    fs::write(folder.join(SAVED_BASE), "new").unwrap();
+    part.commit().unwrap();
+    assert_eq!(rest(&folder), commands(second), "{name}");
+    fs::write(folder.join(LOG).join("x.after-9.incr.aof"), "left").unwrap();
+    let aof = Aof::read(&folder).unwrap().tidy().unwrap();
+    assert_eq!(
+        fs::read(aof.path(&aof.base.as_ref().unwrap().name)).unwrap(),
+        b"new"
+    );
+    assert_eq!(last_written(&folder).unwrap(), Some(UNIX_EPOCH + WRITTEN));
+    assert_eq!(
+        fs::read_dir(aof.path("")).unwrap().count(),
+        aof.increments.len() + 2
+    );
+    fs::remove_dir_all(folder).unwrap();
+}
+
 #[test]
 fn an_aof_is_split_between_commands_and_keeps_its_database() {
     let long = format!("SELECT 2,SET k {}", "*".repeat(99_999));
@@ -101,33 +131,7 @@ fn an_aof_is_split_between_commands_and_keeps_its_database() {
             "SELECT 2,DEL k",
         ),
     ] {
-        let folder = aof(name, increments);
-        let part = Aof::read(&folder).unwrap().write_part(bytes).unwrap();
-        let loaded = fs::read(folder.join(PART_FOLDER).join(PART)).unwrap();
-        assert_eq!(
-            loaded,
-            [commands(first).as_bytes(), ENDING].concat(),
-            "{name}"
-        );
-        assert_eq!(
-            fs::read(folder.join(PART_FOLDER).join("base")).unwrap(),
-            b"old"
-        );
-        fs::write(folder.join(SAVED_BASE), "new").unwrap();
-        part.commit().unwrap();
-        assert_eq!(rest(&folder), commands(second), "{name}");
-        fs::write(folder.join(LOG).join("x.after-9.incr.aof"), "left").unwrap();
-        let aof = Aof::read(&folder).unwrap().tidy().unwrap();
-        assert_eq!(
-            fs::read(aof.path(&aof.base.as_ref().unwrap().name)).unwrap(),
-            b"new"
-        );
-        assert_eq!(last_written(&folder).unwrap(), Some(UNIX_EPOCH + WRITTEN));
-        assert_eq!(
-            fs::read_dir(aof.path("")).unwrap().count(),
-            aof.increments.len() + 2
-        );
-        fs::remove_dir_all(folder).unwrap();
+        assert_split(name, increments, bytes, [first, second]);
     }
 }
 
