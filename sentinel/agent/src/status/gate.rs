@@ -126,6 +126,10 @@ impl GateStatus {
         self.state().mode = mode;
     }
 
+    pub(crate) fn is_configured(&self) -> bool {
+        self.state().mode.is_some()
+    }
+
     pub(crate) fn set_open(&self, is_open: bool) {
         let mut state = self.state();
         (state.is_open, state.is_stuck, state.is_swept) = (is_open, false, false);

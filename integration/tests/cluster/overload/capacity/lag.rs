@@ -1,4 +1,4 @@
-//! The master dies while a replica lags in its fork, and then that replica dies too.
+//! The master dies while a replica forks, and then that replica dies too. It lags meanwhile, unless the group is `Synchronous`.
 
 use anyhow::{Result, ensure};
 use integration::scene::patiently;
@@ -20,7 +20,7 @@ async fn a_bounded_group_loses_no_lag_with_its_master() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_synchronous_group_loses_nothing_with_its_master_during_a_lag() -> Result<()> {
+async fn a_synchronous_group_loses_nothing_with_its_master_during_a_fork() -> Result<()> {
     let mut case = Case::new("lag-synchronous", 256);
     case.spec["durability"] = json!("Synchronous");
     kill_during_forks(case, 0).await
@@ -53,6 +53,7 @@ async fn kill_during(full: &Full<'_>, fork: &str) -> Result<()> {
             .set(&replica.name, ("rdb-key-save-delay", "-2"))
             .await?;
     }
+    let is_synchronous = full.case.is_synchronous();
     let start = async {
         if fork == "backup" {
             return plugin(group, "backup demo").await.map(drop);
@@ -64,14 +65,19 @@ async fn kill_during(full: &Full<'_>, fork: &str) -> Result<()> {
     let kill = async {
         let lagging = patiently("a replica lags", SETTLE, async || {
             for replica in &replicas {
-                let info = scene.redis(&replica.name, &["INFO", "replication"]).await?;
+                let info = scene.redis(&replica.name, &["INFO"]).await?;
                 let number = |name: &str| {
                     let value = info.lines().find_map(|it| it.strip_prefix(name));
                     value
                         .and_then(|it| it.trim().parse::<u64>().ok())
                         .unwrap_or(0)
                 };
-                if number("slave_read_repl_offset:") > number("slave_repl_offset:") + (2 << 20) {
+                let (read, applied) = (
+                    number("slave_read_repl_offset:"),
+                    number("slave_repl_offset:"),
+                );
+                let has_copied = number("current_cow_size:") > 20 << 20;
+                if read > applied + (2 << 20) || (is_synchronous && has_copied) {
                     return Ok(replica.name.clone());
                 }
             }
@@ -87,7 +93,10 @@ async fn kill_during(full: &Full<'_>, fork: &str) -> Result<()> {
         bed.kill_server(scene, &master).await?;
         group.has_another_master(&master).await?;
         let successor = scene.view("demo").await?.master;
-        ensure!(successor != lagging, "{lagging} was promoted with its lag");
+        ensure!(
+            successor != lagging || is_synchronous,
+            "{lagging} was promoted with its lag"
+        );
         bed.kill_server(scene, &lagging).await
     };
     tokio::try_join!(Box::pin(start), Box::pin(kill)).map(drop)

@@ -64,7 +64,9 @@ impl Forks {
                 let mut activity = memory.activity();
                 let continues = activity.may_lag && answered.elapsed() < TURN / 2;
                 let is_allowed = turn.map_or(continues, |it| it == Turn::Spare);
-                activity.may_lag = is_allowed && activity.may_pause && !info.is_master();
+                // After a change of master, a gate would hold every reply until this replica had synced again.
+                let is_needed = info.is_master() || relief.status.gate.is_configured();
+                activity.may_lag = is_allowed && activity.may_pause && !is_needed;
             } else {
                 memory.activity().may_lag = false;
             }

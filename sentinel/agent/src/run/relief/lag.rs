@@ -16,6 +16,8 @@ use crate::status::Kind;
 use crate::supervisor::{LAG_PAUSE, memory_to_apply};
 
 const PERIOD: Duration = Duration::from_millis(15);
+/// Once the lag delays writes, those between two samples decide the length of the next delay.
+const PACED_PERIOD: Duration = Duration::from_millis(2);
 /// A replica that has lagged for longer is unready.
 const READY_MAX: Duration = Duration::from_secs(1);
 
@@ -37,7 +39,8 @@ pub(in crate::run) async fn run(relief: &Relief, monitor: &Monitor) -> ! {
                 Err(error) => debug!(%error, "cannot pause the replica"),
             }
             monitor.set_lagging(began.elapsed() > READY_MAX);
-            sleep(PERIOD).await;
+            let is_paced = readings.borrow().paused_until > Some(began.into_std());
+            sleep(if is_paced { PACED_PERIOD } else { PERIOD }).await;
         }
         // The server's timer would notice the end up to 100 ms later.
         if !monitor.knowledge().is_master() {
