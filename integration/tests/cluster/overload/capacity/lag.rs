@@ -97,6 +97,17 @@ async fn kill_during(full: &Full<'_>, fork: &str) -> Result<()> {
             successor != lagging || is_synchronous,
             "{lagging} was promoted with its lag"
         );
+        if is_synchronous {
+            // This class waits for a decision when two of three servers have crashed.
+            patiently("the group is whole", SETTLE, async || {
+                ensure!(
+                    group.info(&successor, "connected_slaves").await? == 2,
+                    "it is not"
+                );
+                full.whole().await
+            })
+            .await?;
+        }
         bed.kill_server(scene, &lagging).await
     };
     tokio::try_join!(Box::pin(start), Box::pin(kill)).map(drop)
