@@ -262,7 +262,7 @@ fn clients(
         };
         let message = format!(
             "{name} disconnected clients at a buffer limit within the last 5 minutes; look for slow readers and large \
-             replies in its log and CLIENT LIST, or {more}"
+             replies or requests in its log and CLIENT LIST, or {more}"
         );
         (Reason::ClientsDisconnected, message)
     })
