@@ -251,10 +251,10 @@ fn paced_forks(container: &Container) -> Result<()> {
     print(&format!("  writes were delayed for {delayed:.1} s"));
     ensure!(ask(&["DBSIZE"])? == keys.to_string(), "keys are missing");
     ensure!(!container.log().contains(EXITED), "the server was killed");
-    // A write pause can hang this server's clients, so the agent stops its forks instead.
+    // A write pause can hang this server's clients, so the agent only suspends it.
     if report.lines().any(|it| it == "valkey_version:9.1.0") {
-        ensure!(delayed <= 0.0, "the agent delayed writes");
-        return Ok(());
+        let calls = ask(&["INFO", "commandstats"])?;
+        ensure!(!calls.contains("client|pause"), "the agent paused writes");
     }
     ensure!(delayed > 0.0, "the agent delayed no write");
     ensure!(stops() == earlier, "the agent stopped a later fork");

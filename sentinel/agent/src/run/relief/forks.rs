@@ -21,6 +21,7 @@ use crate::status::turns::{Request, TURN, Turn};
 const PERIOD: Duration = Duration::from_millis(200);
 /// How often the agent compares the server's configuration with its own changes.
 const CONFIGURATION_PERIOD: Duration = Duration::from_secs(5);
+const GROWTH: &str = "auto-aof-rewrite-percentage";
 const LEAST_SIZE: &str = "auto-aof-rewrite-min-size";
 const SERVER_DEFAULT: &str = "67108864";
 /// A pebibyte, which no AOF reaches. The operator recognises the extra byte, and does not revert the value.
@@ -121,11 +122,14 @@ impl Forks {
         let (Some(present), Ok(configured), Ok(growth)) = (
             server.setting(LEAST_SIZE).await,
             supervisor.directive(LEAST_SIZE),
-            supervisor.directive("auto-aof-rewrite-percentage"),
+            supervisor.directive(GROWTH),
         ) else {
             return;
         };
-        let is_free = configured.is_none() && growth.is_none() && !process.is_denied;
+        // The operator sets a new directive before the mounted file has it.
+        let has_growth =
+            growth.is_some() || server.setting(GROWTH).await.is_some_and(|it| it != "100");
+        let is_free = configured.is_none() && !has_growth && !process.is_denied;
         process.schedules_rewrites = match present.as_str() {
             SERVER_DEFAULT if is_free => server.set(LEAST_SIZE, TAKEN_OVER).await,
             TAKEN_OVER if !is_free => {
