@@ -223,7 +223,7 @@ impl Memory {
             let action = policy.decide(now, usage, pid, resident, activity);
             let answered = activity.reported.unwrap_or(start).duration_since(start);
             let brakes = policy.brake(now, usage, activity, answered);
-            pause = policy.pause(usage);
+            pause = policy.pause(usage, activity.lag);
             self.publish(Reading {
                 limit: usage.limit,
                 used: usage.used >> 20,

@@ -18,8 +18,8 @@ const MIB: f64 = 1_048_576.0;
 const UNPACED_SHARE: f64 = 0.75;
 /// The share of the free memory that is handed out at once.
 const FIRST_SHARE: f64 = 0.2;
-/// The share of the rest that a replica gets when it begins to lag. A lag grows slowly, and rarely needs more.
-const LAG_SHARE: f64 = 0.6;
+/// The share of the rest that a replica gets when it begins to lag, for its growing input buffer.
+const LAG_SHARE: f64 = 0.15;
 /// The assumed speed of work that has reported no progress, in used bytes per second.
 const ASSUMED_SPEED: f64 = 160.0 * MIB;
 /// The seconds that such work is assumed to take beyond that. A fork first reports its progress after a second.
@@ -44,9 +44,10 @@ const DELAY_FIRST: f64 = 0.04;
 const DELAY_SHORT: f64 = 0.08;
 /// The weight of the latest burst in that average.
 const BURST_WEIGHT: f64 = 0.25;
-/// The longest delay, in seconds. It is below the shortest default timeout of a client library, redis-rb's second.
-/// With less, the writes between two delays would use up the memory of a slow fork.
-const DELAY_MAX: f64 = 0.75;
+/// The longest delay, in seconds. Two in a row stay below the shortest default timeout of a client library, redis-rb's second.
+const DELAY_MAX: f64 = 0.4;
+/// The same once the writes between two such delays have used up the memory of a fork.
+const DELAY_MAX_AFTER_STOP: f64 = 0.75;
 
 /// How far the expected end of work is trusted.
 #[derive(Clone, Copy, Debug)]
@@ -85,6 +86,7 @@ pub(super) struct Pace {
     delayed_until: Option<f64>,
     /// The average delay that would have made up for recent bursts.
     average: Option<f64>,
+    delay_max: f64,
 }
 
 impl Pace {
@@ -104,12 +106,18 @@ impl Pace {
             advanced: None,
             delayed_until: None,
             average: None,
+            delay_max: DELAY_MAX,
         }
     }
 
     /// Expects the work to take `least` or longer.
     pub(super) fn expect(&mut self, least: Duration) {
         self.earliest_end = self.began + least.as_secs_f64();
+    }
+
+    /// Allows longer delays, because an earlier fork had to be stopped.
+    pub(super) const fn escalate(&mut self) {
+        self.delay_max = DELAY_MAX_AFTER_STOP;
     }
 
     /// Takes a sample. Returns a delay if one has to begin now.
@@ -142,7 +150,7 @@ impl Pace {
         let longest = self.delayed_until.map_or(DELAY_FIRST, |_| {
             let average = self.average.get_or_insert(needed);
             *average += (needed - *average) * BURST_WEIGHT;
-            average.clamp(DELAY_SHORT, DELAY_MAX)
+            average.clamp(DELAY_SHORT, self.delay_max)
         });
         let delay = needed.min(longest);
         // What this delay does not make up for is taken from the free memory, and lowers the rate.

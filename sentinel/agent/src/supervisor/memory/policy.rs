@@ -121,6 +121,8 @@ pub(super) struct Policy {
     pauses_leak: bool,
     /// Whether a replica had to give up its lag since the last complete fork.
     lag_was_withdrawn: bool,
+    /// Whether a fork of this server process has run out of memory.
+    has_stopped_fork: bool,
     catches_up_until: Duration,
     held_until: Duration,
 }
@@ -238,6 +240,7 @@ impl Policy {
                 };
         }
         fork.is_stopped = true;
+        self.has_stopped_fork |= action == Action::StopFork;
         Some(action)
     }
 
@@ -308,6 +311,9 @@ impl Policy {
             }
         });
         if let Some(fork) = &mut self.fork {
+            if self.has_stopped_fork {
+                pacing.pace.escalate();
+            }
             fork.is_sync |= activity.is_syncing;
             pacing
                 .pace
@@ -331,8 +337,12 @@ impl Policy {
     }
 
     /// The time until the next sample: too short to use up the free memory, or what pacing has handed out of it.
-    pub(super) fn pause(&self, usage: Usage) -> Duration {
-        let allowance = self.pacing.as_ref().map(|it| it.pace.allowance(usage.used));
+    pub(super) fn pause(&self, usage: Usage, lag: u64) -> Duration {
+        let used = self
+            .fork
+            .as_ref()
+            .map_or(usage.used, |it| it.peak(usage, lag));
+        let allowance = self.pacing.as_ref().map(|it| it.pace.allowance(used));
         let free = usage.free().min(allowance.unwrap_or(u64::MAX));
         Duration::from_millis((free / BYTES_PER_MILLISECOND).clamp(1, 100))
     }

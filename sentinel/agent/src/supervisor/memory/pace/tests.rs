@@ -18,8 +18,17 @@ fn fork(base: u64, length: u32, demand: u64) -> Outcome {
     stalling_fork(base, length, demand, length)
 }
 
-/// The same, but the fork reports no more progress after `stall` milliseconds.
+/// The same, but the fork reports no more progress after `stall` milliseconds. It is repeated once if it is stopped.
 fn stalling_fork(base: u64, length: u32, demand: u64, stall: u32) -> Outcome {
+    let first = attempt(base, length, demand, stall, false);
+    assert!(first.longest <= Duration::from_millis(400), "{first:?}");
+    if first.stopped.is_none() {
+        return first;
+    }
+    attempt(base, length, demand, stall, true)
+}
+
+fn attempt(base: u64, length: u32, demand: u64, stall: u32, is_repeated: bool) -> Outcome {
     let reported = |millisecond: u32| millisecond.min(stall).saturating_sub(900) / 1000 * 1000;
     let sample = |millisecond: u32, used| Sample {
         at: Duration::from_millis(millisecond.into()),
@@ -29,6 +38,9 @@ fn stalling_fork(base: u64, length: u32, demand: u64, stall: u32) -> Outcome {
     };
     let (mut used, mut outcome, mut resumes) = (base << 20, Outcome::default(), Duration::ZERO);
     let mut pace = Pace::new(sample(0, used), STOP, LIMIT);
+    if is_repeated {
+        pace.escalate();
+    }
     for millisecond in 1..length {
         let at = Duration::from_millis(millisecond.into());
         if at >= resumes {
@@ -148,5 +160,13 @@ fn a_container_that_is_full_already_still_takes_writes() {
     let mut pace = Pace::new(sample(0, LIMIT), STOP, LIMIT);
     assert_eq!(pace.delay(sample(1, LIMIT + (1 << 19))), None);
     let delays = [(2, 20), (3, 40)].map(|(at, more)| pace.delay(sample(at, LIMIT + (more << 20))));
-    assert_eq!(delays, [40, 750].map(|it| Some(Duration::from_millis(it))));
+    assert_eq!(delays, [40, 400].map(|it| Some(Duration::from_millis(it))));
+}
+
+#[test]
+fn an_ordinary_fork_ends_at_the_first_attempt() {
+    for (length, demand) in [(3000, 2000), (10_000, 400), (60_000, 40)] {
+        let outcome = attempt(420, length, demand, length, false);
+        assert_eq!(outcome.stopped, None, "{length} ms, {demand} KiB/ms");
+    }
 }

@@ -143,7 +143,10 @@ fn the_guard_works_harder_near_the_limit() {
     for (used, milliseconds, near) in [(16, 60, false), (216, 10, true), (300, 1, true)] {
         let usage = usage(used, 0);
         assert_eq!(
-            (Policy::default().pause(usage).as_millis(), is_near(usage)),
+            (
+                Policy::default().pause(usage, 0).as_millis(),
+                is_near(usage)
+            ),
             (milliseconds, near)
         );
     }
@@ -315,7 +318,7 @@ fn a_spare_replica_lags_instead_of_pausing_the_master_until_its_lag_fills_the_me
         ..master()
     };
     for (lag, is_delayed, expected) in
-        [(4, false, None), (7, true, None), (9, true, Some(StopFork))]
+        [(2, false, None), (7, true, None), (9, true, Some(StopFork))]
     {
         let mut policy = Policy::default();
         braked(&mut policy, &[200, 212], spare);
