@@ -33,21 +33,102 @@ pub(crate) const PAUSE: &str = "registry.k8s.io/pause:3.10";
 /// Changes whenever what this module puts into images does.
 const FORMAT: u32 = 1;
 
-/// Small programs that tests and preStop scripts may use in a data pod.
+/// Small programs that tests, hooks and the scripts of other projects' charts may use in a data pod.
 const SHELL: &[&str] = &[
-    "bash", "cat", "chmod", "chown", "cp", "cut", "date", "env", "find", "grep", "head", "id",
-    "kill", "ln", "ls", "mkdir", "mv", "rm", "sed", "seq", "setpriv", "sh", "sleep", "sort",
-    "stat", "tail", "test", "timeout", "touch", "tr", "true", "wc", "xargs",
+    "base64",
+    "basename",
+    "bash",
+    "cat",
+    "chmod",
+    "chown",
+    "cmp",
+    "comm",
+    "cp",
+    "cut",
+    "date",
+    "dd",
+    "df",
+    "diff",
+    "dirname",
+    "du",
+    "echo",
+    "env",
+    "expr",
+    "false",
+    "find",
+    "getent",
+    "grep",
+    "gzip",
+    "head",
+    "hostname",
+    "id",
+    "kill",
+    "ln",
+    "ls",
+    "mawk",
+    "md5sum",
+    "mkdir",
+    "mkfifo",
+    "mktemp",
+    "mv",
+    "nproc",
+    "od",
+    "paste",
+    "pgrep",
+    "printenv",
+    "printf",
+    "ps",
+    "pwd",
+    "readlink",
+    "realpath",
+    "rm",
+    "rmdir",
+    "sed",
+    "seq",
+    "setpriv",
+    "sh",
+    "sha1sum",
+    "sha256sum",
+    "sha512sum",
+    "shuf",
+    "sleep",
+    "sort",
+    "stat",
+    "sync",
+    "tac",
+    "tail",
+    "tar",
+    "tee",
+    "test",
+    "timeout",
+    "touch",
+    "tr",
+    "true",
+    "uname",
+    "uniq",
+    "wc",
+    "which.debianutils",
+    "whoami",
+    "xargs",
 ];
-/// The packages they are in; `kill` and `ps` come with procps.
+/// Names that Debian gives to programs only on installation, each with its program.
+const ALTERNATIVES: [(&str, &str); 2] = [("awk", "mawk"), ("which", "which.debianutils")];
+/// The packages they are in; `kill` and `ps` come with procps, and `getent` with libc-bin.
 const SHELL_PACKAGES: &[&str] = &[
     "bash",
     "coreutils",
     "dash",
+    "debianutils",
+    "diffutils",
     "findutils",
     "grep",
+    "gzip",
+    "hostname",
+    "libc-bin",
+    "mawk",
     "procps",
     "sed",
+    "tar",
     "util-linux",
 ];
 
@@ -202,8 +283,11 @@ async fn data_server(server: &Server) -> Result<Archive> {
     Ok(archive)
 }
 
-/// Adds the other names that the official images give the server's programs.
+/// Adds the other names that the official images give their programs.
 fn link_programs(layer: &mut Layer, family: &str) {
+    for (name, program) in ALTERNATIVES {
+        layer.link(&format!("usr/bin/{name}"), program);
+    }
     for part in ["sentinel", "check-aof", "check-rdb"] {
         layer.link(
             &format!("usr/local/bin/{family}-{part}"),
