@@ -31,6 +31,9 @@ pub struct Arguments {
 pub enum Command {
     /// Print the CRDs as YAML.
     Crd,
+    /// Carry out the switchover that `kubectl pipeline migrate` has prepared for this pod.
+    #[command(hide = true)]
+    Switchover,
     /// Run the operator (default).
     #[default]
     Run,

@@ -1,11 +1,11 @@
-//! The operator's binary: arguments, logs and traces, and which of its three things to do.
+//! The operator's binary: arguments, logs and traces, and which command to run.
 
 use std::io::Write as _;
 
 use anyhow::Context as _;
 use clap::Parser as _;
 use pipeline_operator::{
-    api, cli, run,
+    api, cli, plugin, run,
     telemetry::{self, traces::Traces},
 };
 
@@ -29,6 +29,11 @@ fn main() -> anyhow::Result<()> {
             telemetry::init(&log.log_level, log.log_format, traces.as_ref())?;
             runtime.block_on(run::run(run))
         }
+        cli::Command::Switchover => tokio::runtime::Builder::new_current_thread()
+            .enable_all()
+            .build()
+            .context("starting the runtime")?
+            .block_on(Box::pin(plugin::run_switchover())),
         cli::Command::Version => writeln!(
             std::io::stdout(),
             "pipeline-operator {}",

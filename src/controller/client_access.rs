@@ -4,7 +4,7 @@
 //! A Secret that is missing, half written or wrong in any of its keys changes nothing: a group that
 //! serves clients goes on as it was, one that never did lets nobody in.
 
-use std::fmt;
+use std::{collections::BTreeMap, fmt};
 
 use k8s_openapi::api::core::v1::Secret;
 
@@ -50,6 +50,10 @@ pub struct Decision {
     pub reads_config: bool,
     /// The Secret with their password, if the operator generated it.
     pub generated_in: Option<String>,
+    /// Their rights unless the spec restricts them.
+    pub unrestricted: String,
+    /// Who may log in as one of `spec.duke.users`, by name.
+    pub duke_users: BTreeMap<String, ClientAccess>,
 }
 
 impl From<ClientAccess> for Decision {
@@ -59,6 +63,8 @@ impl From<ClientAccess> for Decision {
             missing: None,
             reads_config: false,
             generated_in: None,
+            unrestricted: String::new(),
+            duke_users: BTreeMap::new(),
         }
     }
 }

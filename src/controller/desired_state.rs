@@ -142,8 +142,7 @@ impl DesiredState {
         // What is wrong with `spec.tls` is said also while pods are made without it.
         let as_written = resolve(pipeline, defaults);
         let pipeline = &encryption.in_pods(pipeline, has_served);
-        let service = caches.services.get(namespace, &names.data());
-        let routing = Routing::of(service.as_deref(), pipeline);
+        let routing = Routing::of(pipeline, caches, &names);
         let resolved = external::resolve(as_written, pipeline, defaults, caches);
         let resolved = resolved.map_err(|invalid| invalid.to_string());
         let resolved = match objection.map_or(resolved, Err) {
@@ -477,7 +476,7 @@ fn without_spec(pipeline: &Pipeline, caches: &Caches, names: Names) -> Requireme
     requirements
 }
 
-/// The same Pipeline with nothing in its spec but what its slices show: whether there are exporters.
+/// The same Pipeline with nothing in its spec but what its slices show: exporters and additional Services.
 fn plain(
     pipeline: &Pipeline,
     caches: &Caches,
@@ -498,5 +497,9 @@ fn plain(
     let mut resolved = resolve(&plain, defaults).or(bare).ok()?;
     let of_shard = pipeline.spec.shard.iter().flat_map(|it| it.labels());
     resolved.inherited.labels.extend(of_shard);
+    resolved
+        .services
+        .additional
+        .clone_from(&pipeline.spec.services.additional);
     Some(resolved)
 }

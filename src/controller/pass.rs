@@ -708,6 +708,7 @@ fn named_secrets(spec: &PipelineSpec, names: &Names) -> Vec<String> {
     let tls = spec.tls.as_ref();
     let certificate = tls.and_then(|tls| tls.written_by_others(names));
     passwords
+        .chain(spec.duke.users.iter().map(|user| &user.password_secret))
         .map(|secret| secret.name.clone())
         .chain(certificate)
         .collect()

@@ -27,6 +27,7 @@ use crate::{
     redis_client::listen::Listeners,
 };
 
+mod additional;
 pub(super) mod api;
 mod auth;
 mod backup;

@@ -176,6 +176,13 @@ fn resolved(observed: &Observation, defaults: &Defaults) -> Result<(Resolved, Re
     let mut whole = Pipeline::new("", observed.parent.spec.template.clone());
     whole.metadata = observed.parent.metadata.clone();
     whole.spec.pipeline.image = Some(shards::image(observed));
+    let mut services = whole.spec.services.additional.iter();
+    if let Some(service) = services.find(|it| it.discovery_port.is_some()) {
+        return Err(format!(
+            "spec.template.services.additional[{}]: Sentinel clients cannot use shards; remove discoveryPort",
+            service.name
+        ));
+    }
     let check = |pipeline: &Pipeline| {
         resolve(pipeline, defaults).map_err(|invalid| {
             let problems = invalid.problems.iter().map(|problem| {
@@ -240,6 +247,42 @@ mod tests {
 
     use super::*;
     use crate::{certificate, kubernetes::decode::Decode as _, render::tls::Bundle};
+
+    #[tokio::test]
+    async fn hostnames_resolve_to_the_seed_once_their_service_is_the_clusters() {
+        let (service, _handle) = tower_test::mock::pair::<Request<Body>, Response<Body>>();
+        let caches = Caches::of(Client::new(service, "tea"), |_| b"[]".to_vec());
+        let parent = json!({
+            "apiVersion": "kubernetes.lol/v1",
+            "kind": "ShardedPipeline",
+            "metadata": { "name": "shop", "namespace": "tea", "uid": "7a1e" },
+            "spec": { "shards": 2, "template": { "services": { "additional": [
+                { "name": "old", "target": "Master", "hostnames": ["old-0"] },
+            ] } } },
+        });
+        let mut parent = ShardedPipeline::decode_value(&parent).unwrap();
+        let observed =
+            |parent: &_| objects(parent, &caches, &Defaults::default(), &mut Known::default());
+        let slice = || {
+            let mut all = observed(&parent).shared.create.into_iter();
+            all.find(|it| it.id().name == "pipeline-shop.old")
+        };
+        for (name, ip) in [("pipeline-shop", "10.96.0.7"), ("old", "None")] {
+            assert!(slice().is_none());
+            let labels = json!({ (label::SHARDED_PIPELINE): "shop" });
+            let service = json!({
+                "metadata": { "name": name, "namespace": "tea", "uid": "1", "resourceVersion": "1", "labels": labels },
+                "spec": { "clusterIP": ip },
+            });
+            let service = k8s_openapi::api::core::v1::Service::decode_value(&service).unwrap();
+            caches.services.remember_created(service);
+        }
+        let endpoint = &slice().unwrap().to_value().unwrap()["endpoints"][0];
+        assert_eq!(endpoint["addresses"], json!(["10.96.0.7"]));
+        parent.spec.template.services.additional[0].discovery_port = Some(26379);
+        let refusal = resolved(&observed(&parent), &Defaults::default()).err();
+        assert!(refusal.unwrap().contains("remove discoveryPort"));
+    }
 
     #[tokio::test]
     async fn the_seed_follows_the_shards_services_and_the_certificate_covers_all() {

@@ -54,6 +54,7 @@ pub(super) fn changes(
     };
     desired.extend(renderer.password());
     desired.extend(renderer.services());
+    desired.extend(renderer.aliases());
     let binding = resolved.binding.then(|| renderer.binding(caches)).flatten();
     changes.has_binding = binding.is_some();
     changes.is_behind = resolved.binding && !changes.has_binding;
@@ -215,6 +216,20 @@ impl Renderer<'_> {
         let all = all.into_iter().chain(service::additional(resolved));
         let all = all.chain(service::external::services(resolved, 0));
         all.map(|it| self.owned(self.across_shards(it))).collect()
+    }
+
+    /// The slices of the additional Services that have hostnames.
+    fn aliases(&self) -> Vec<Object> {
+        let resolved = self.resolved;
+        let own = |name: &str| {
+            let mut services = self.live.iter().filter_map(Object::downcast::<Service>);
+            services.find(|it| it.metadata.name.as_deref() == Some(name))
+        };
+        let slices = resolved.services.additional.iter().filter_map(|entry| {
+            let address = service::alias::address(&resolved.names, entry, own)?;
+            Some(self.owned(service::alias::slice(resolved, entry, address)))
+        });
+        slices.collect()
     }
 
     /// Selects the data pods of all shards, or the Dukes of the first.

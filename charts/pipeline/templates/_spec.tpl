@@ -57,9 +57,12 @@ The paths of the values that set the spec, so that the operator's remedies can n
 {{- end -}}
 
 {{- $isSingle := eq .Values.size "single" -}}
-{{- $memory := .Values.memory -}}
+{{- /* The operator sets no limit if the spec has only a request. */ -}}
+{{- $isUnlimited := eq .Values.memory "unlimited" -}}
+{{- $memory := $isUnlimited | ternary "256Mi" .Values.memory -}}
 {{- $mebibytes := include "pipeline.mebibytes" (list "memory" $memory) | int64 -}}
 {{- $resources := dict "requests" (dict "cpu" "50m" "memory" $memory) "limits" (dict "memory" $memory) -}}
+{{- if $isUnlimited }}{{ $_ := unset $resources "limits" }}{{ end -}}
 {{- $servers := dict "replicas" ($isSingle | ternary 1 3) "resources" $resources -}}
 {{- $spec := dict "pipeline" $servers "duke" (dict "replicas" ($isSingle | ternary 0 3)) -}}
 

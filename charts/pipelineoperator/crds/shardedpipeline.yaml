@@ -787,6 +787,12 @@ spec:
                     x-kubernetes-validations:
                     - message: set at most one of backup, time, before and rdb
                       rule: "(has(self.backup) ? 1 : 0) + (has(self.time) ? 1 : 0) + (has(self.before) ? 1 : 0) + (has(self.rdb) ? 1 : 0) <= 1"
+                  defaultUserPermissions:
+                    description: |-
+                      ACL rules of the user `default`, such as `~* &* +@all -flushall`, applied without restarts. Anything that is not granted
+                      is denied, as in `auth.users`. Defaults to all keys, channels and data commands.
+                    maxLength: 2048
+                    type: string
                   discovery:
                     description: How Sentinel and cluster clients find the data pods.
                     nullable: true
@@ -1252,7 +1258,7 @@ spec:
                         description: |-
                           A `redis_exporter` sidecar in each Duke pod, for Redis Sentinel dashboards
                           (`redis_sentinel_*`). Dukes serve their own metrics without it. Incompatible with
-                          `auth.discovery: Password`.
+                          `auth.discovery: Password` and `users`.
                         nullable: true
                         properties:
                           args:
@@ -1697,6 +1703,48 @@ spec:
                           type: object
                         nullable: true
                         type: array
+                      users:
+                        description: |-
+                          Logins for Sentinel clients, which give no access to the data. With any, the Dukes require one of them or a password of the
+                          servers' user `default`. Adding the first or removing the last restarts the Dukes one at a time.
+                        items:
+                          description: A login that only the Dukes accept.
+                          properties:
+                            name:
+                              description: "User name: letters, digits and `-_.:@`. Clients that send only a password log in as `default`."
+                              maxLength: 64
+                              pattern: ^[A-Za-z0-9][-A-Za-z0-9_.:@]*$
+                              type: string
+                            passwordSecret:
+                              description: The Secret with the user's passwords.
+                              properties:
+                                keys:
+                                  default:
+                                  - password
+                                  description: >-
+                                    Keys that hold passwords. All are valid at once, which allows rotation without
+                                    downtime.
+                                  items:
+                                    maxLength: 253
+                                    type: string
+                                  maxItems: 16
+                                  type: array
+                                name:
+                                  description: Name of a Secret in the Pipeline's namespace.
+                                  maxLength: 253
+                                  type: string
+                              required:
+                              - name
+                              type: object
+                              x-kubernetes-validations:
+                              - message: name and keys must not be empty; omit keys to use 'password'
+                                rule: self.name.size() > 0 && self.keys.size() > 0
+                          required:
+                          - name
+                          - passwordSecret
+                          type: object
+                        maxItems: 32
+                        type: array
                     type: object
                     x-kubernetes-validations:
                     - message: "spec.duke.quorum: must be between 1 and spec.duke.replicas; omit it to use a majority"
@@ -2044,6 +2092,32 @@ spec:
                               Create the policies. They always admit the group's pods, the operator and
                               metrics scrapes.
                             type: boolean
+                          ipBlocks:
+                            description: IP ranges that may connect in addition to `clients`.
+                            items:
+                              description: >-
+                                IPBlock describes a particular CIDR (Ex. "192.168.1.0/24","2001:db8::/64") that
+                                is allowed to the pods matched by a NetworkPolicySpec's podSelector. The except
+                                entry describes CIDRs that should not be included within this rule.
+                              properties:
+                                cidr:
+                                  description: >-
+                                    cidr is a string representing the IPBlock Valid examples are "192.168.1.0/24"
+                                    or "2001:db8::/64"
+                                  type: string
+                                except:
+                                  description: >-
+                                    except is a slice of CIDRs that should not be included within an IPBlock Valid
+                                    examples are "192.168.1.0/24" or "2001:db8::/64" Except values will be rejected
+                                    if they are outside the cidr range
+                                  items:
+                                    type: string
+                                  type: array
+                              required:
+                              - cidr
+                              type: object
+                            maxItems: 32
+                            type: array
                         type: object
                     type: object
                     x-kubernetes-validations:
@@ -3484,11 +3558,35 @@ spec:
                     properties:
                       additional:
                         description: |-
-                          More ClusterIP Services, for clients that expect another name. Generated certificates
+                          More Services, for clients that expect another name. Generated certificates
                           include these names. The operator never takes over an existing Service, but a standby waits for the plugin to hand one over.
                         items:
                           description: An additional Service.
                           properties:
+                            discoveryPort:
+                              description: >-
+                                A further port, which leads to the Dukes. Defaults to none. A headless Service
+                                also needs `hostnames` for it.
+                              format: int32
+                              maximum: 65535.0
+                              minimum: 1.0
+                              nullable: true
+                              type: integer
+                            hostnames:
+                              description: |-
+                                Makes the Service headless. Its name and each `<HOSTNAME>.<SERVICE>` resolve to the cluster IP of the group's own Service
+                                for the target, so the ports must be the default ones.
+                              items:
+                                maxLength: 63
+                                pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                                type: string
+                              maxItems: 256
+                              type: array
+                            keepType:
+                              description: |-
+                                Keep the type and node ports of a `NodePort` or `LoadBalancer` Service that the group has taken over. A missing Service
+                                is still created as `ClusterIP`. Defaults to `false`.
+                              type: boolean
                             name:
                               description: Service name. It must not start with `pipeline-` or `duke-`.
                               maxLength: 63
@@ -3710,6 +3808,14 @@ spec:
                       after promotion.
                     nullable: true
                     properties:
+                      fencedAt:
+                        description: |-
+                          Where the source's writes ended, as `REPLICATION_ID:OFFSET` for each master. `WhenFenced` then waits for
+                          that position, and does not check the source. Set it only while no client can write there.
+                        items:
+                          type: string
+                        maxItems: 256
+                        type: array
                       podTemplate:
                         description: Merged over the template of that pod, whose container is `mover`.
                         properties:

@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 
 use super::{Executor, cluster};
 use crate::{
+    api::access::CLIENT_USER,
     controller::{
         observe::{ANSWER_LIMIT, delay_stop, prepare_switchover},
         plan::step::{DukeCommand, ServerCommand},
@@ -37,6 +38,10 @@ impl Executor<'_> {
                 master,
                 demotes,
             } => node::replicate(address, user, (run_id, *demotes), *master, limit).await,
+            ServerCommand::ResetClientRights { rights } => {
+                let rules = format!("clearselectors resetkeys resetchannels {rights}");
+                node::set_user(address, user, CLIENT_USER, &rules, limit).await
+            }
             ServerCommand::SetClientAccess {
                 access,
                 reads_config,

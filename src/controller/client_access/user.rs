@@ -3,7 +3,7 @@
 
 use super::passwords;
 use crate::{
-    api::{Reason, resolved::User},
+    api::{DukeUser, Reason, access::ClientAccess, resolved::User},
     kubernetes::store::named_secret::Reading,
     render::{ApplicationUser, client},
 };
@@ -17,6 +17,23 @@ pub struct UserDecision {
     pub in_file: Option<ApplicationUser>,
     /// What is missing: for programs, and as a sentence with the remedy.
     pub missing: Option<(Reason, String)>,
+}
+
+/// The passwords of a user of the Dukes. If they cannot be had, returns those `in_force` and why.
+pub(crate) fn at_dukes(
+    user: &DukeUser,
+    named: &Reading,
+    in_force: ClientAccess,
+) -> (ClientAccess, Option<(Reason, String)>) {
+    let field = format!("spec.duke.users[{}].passwordSecret", user.name);
+    let secret = &user.password_secret;
+    match passwords(&field, &secret.name, &secret.keys, named) {
+        Ok(passwords) => (client::access(passwords), None),
+        Err((reason, why)) => {
+            let message = format!("{why}; until then the user's passwords stay as they are");
+            (in_force, Some((reason, message)))
+        }
+    }
 }
 
 /// Decides on one user; `named` is the Secret that the spec names for it.

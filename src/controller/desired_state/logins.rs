@@ -9,7 +9,7 @@ use super::{bindings, external, passwords::KnownPasswords};
 use crate::{
     api::{
         Reason,
-        access::CLIENT_USER,
+        access::{CLIENT_USER, ClientAccess},
         names::Names,
         resolved::{Auth, Resolved},
     },
@@ -21,8 +21,8 @@ use crate::{
     },
     kubernetes::store::{Caches, named_secret::Reading},
     render::{
-        Passwords,
-        user::{Identity, application},
+        ApplicationUser, Passwords,
+        user::{self, Identity, application},
     },
 };
 
@@ -56,7 +56,10 @@ pub(super) fn of(
     kept: &mut Option<KnownPasswords>,
     now: Timestamp,
 ) -> DesiredLogins {
-    let sources = sources(caches, resolved);
+    // A user of the Dukes can have the name of a user of the servers.
+    let duke_users = resolved.duke_users.iter();
+    let labels: Vec<String> = duke_users.map(|it| format!("duke/{}", it.name)).collect();
+    let sources = sources(caches, resolved, &labels);
     let reading = |user: &str| {
         let source = sources.iter().find(|source| source.user == user);
         source.map_or(&Reading::Unread, |source| &source.reading)
@@ -79,6 +82,7 @@ pub(super) fn of(
     history.admit(CLIENT_USER, &mut clients.access);
     clients.reads_config = resolved.reads_config(&clients.access);
     clients.generated_in = generated_in(resolved);
+    clients.unrestricted = user::unrestricted_rights(resolved, &clients.access);
     KnownPasswords::decide_clients(kept, &clients.access);
     let generated = present.passwords.of(Identity::Client);
 
@@ -92,12 +96,35 @@ pub(super) fn of(
         (name.clone(), decision)
     });
     let mut users = users.collect();
+    let bindings = bindings::of(caches, resolved, present.passwords.rotation(), &mut users);
+    if let Some(desired) = user::restricted(resolved, &clients.access) {
+        // A file with a rule that they do not know keeps servers from starting, so a new group grants nothing at first.
+        let closed = (!present.has_served).then(|| ApplicationUser {
+            access: desired.access.clone(),
+            rights: "-@all".to_owned(),
+        });
+        let decision = UserDecision {
+            user: Some(desired),
+            in_file: in_file.remove(CLIENT_USER).or(closed),
+            missing: None,
+        };
+        users.insert(CLIENT_USER.to_owned(), decision);
+    }
+    let login = client_access::login(&resolved.auth, &clients, generated, facts.named);
+    for (spec, label) in resolved.duke_users.iter().zip(&labels) {
+        let in_force = before.map(|it| user::duke_access_in_force(it, &spec.name));
+        let in_force = in_force.unwrap_or_else(ClientAccess::closed);
+        let (mut access, missing) = client_access::user::at_dukes(spec, reading(label), in_force);
+        history.admit(label, &mut access);
+        clients.duke_users.insert(spec.name.clone(), access);
+        clients.missing = clients.missing.or(missing);
+    }
     DesiredLogins {
-        bindings: bindings::of(caches, resolved, present.passwords.rotation(), &mut users),
-        login: client_access::login(&resolved.auth, &clients, generated, facts.named),
-        users,
         clients,
+        login,
+        users,
         history,
+        bindings,
     }
 }
 
@@ -114,7 +141,11 @@ fn generated_in(resolved: &Resolved) -> Option<String> {
 }
 
 /// The Secrets that the spec names, each read once for its user.
-fn sources<'a>(caches: &Caches, resolved: &'a Resolved) -> Vec<Source<'a>> {
+fn sources<'a>(
+    caches: &Caches,
+    resolved: &'a Resolved,
+    duke_labels: &'a [String],
+) -> Vec<Source<'a>> {
     let pipeline = (resolved.namespace.clone(), resolved.name.clone());
     let source = |user: &'a str, secret: &'a str, keys: &'a [String]| Source {
         user,
@@ -128,5 +159,8 @@ fn sources<'a>(caches: &Caches, resolved: &'a Resolved) -> Vec<Source<'a>> {
     };
     let users = resolved.users.iter();
     let users = users.map(|user| source(&user.name, &user.secret, &user.keys));
-    users.chain(clients).collect()
+    let secrets = resolved.duke_users.iter().map(|it| &it.password_secret);
+    let of_dukes = secrets.zip(duke_labels);
+    let of_dukes = of_dukes.map(|(secret, label)| source(label, &secret.name, &secret.keys));
+    users.chain(clients).chain(of_dukes).collect()
 }

@@ -1,37 +1,75 @@
 //! The objects that a Pipeline has, as a plan wants them at this moment.
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, net::IpAddr, sync::Arc};
 
-use k8s_openapi::api::core::v1::{Secret, Service};
+use k8s_openapi::api::core::v1::Secret;
 
 use super::{DesiredState, InvalidSpec};
 use crate::{
-    api::{Durability, Pipeline, resolved::Resolved},
+    api::{Durability, Pipeline, names::Names, resolved::Resolved},
     controller::{
         client_access::{Login, overwritten::HISTORY_JSON},
         plan::{Kept, Render, RenderInput, RenderSlices, master::roles::Endpoints},
     },
-    kubernetes::kind::Object,
+    kubernetes::{
+        kind::Object,
+        ownership::{Owner, Ownership},
+        store::Caches,
+    },
     render::{
-        self, AddressFamily, Binding, Slices, State, binding::user::password_secret, hash,
+        self, AddressFamily, Binding, Slices, State,
+        binding::user::password_secret,
+        hash,
+        service::{alias, is_headless, slice},
         tls::Bundle,
     },
 };
 
-/// What the operator's slices take from the live master Service, so that they agree with it whatever the spec says.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+/// What the operator's slices take from the live Services, so that they agree with those whatever the spec says.
+#[derive(Clone, Debug, Eq, PartialEq)]
 pub(super) struct Routing {
     family: Option<AddressFamily>,
     passes_gate: bool,
+    /// The additional Services that get a slice.
+    additional: BTreeMap<String, Slice>,
+}
+
+/// Where the slice of an additional Service leads.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+enum Slice {
+    Dukes,
+    Alias(IpAddr),
 }
 
 impl Routing {
     /// The spec decides only while the Service is missing, so that its deletion opens no route around the gate.
-    pub(super) fn of(service: Option<&Service>, pipeline: &Pipeline) -> Self {
+    pub(super) fn of(pipeline: &Pipeline, caches: &Caches, names: &Names) -> Self {
+        let namespace = pipeline.metadata.namespace.as_deref().unwrap_or_default();
+        let own = |name: &str| {
+            let found = caches.services.get(namespace, name)?;
+            let ownership = Owner::of(pipeline).ownership(&found.metadata);
+            (!matches!(ownership, Ownership::Foreign(_))).then_some(found)
+        };
+        let additional = pipeline.spec.services.additional.iter();
+        let additional = additional.filter_map(|entry| {
+            let slice = if entry.hostnames.is_empty() {
+                entry.discovery_port?;
+                // A standby prepares it, so that proxies see the cut-over as one change.
+                let is_awaited = pipeline.spec.standby.is_some();
+                let is_due = own(&entry.name).map_or(is_awaited, |it| !is_headless(&it));
+                is_due.then_some(Slice::Dukes)
+            } else {
+                alias::address(names, entry, own).map(Slice::Alias)
+            };
+            Some((entry.name.clone(), slice?))
+        });
+        let service = caches.services.get(namespace, &names.data());
+        let service = service.as_deref();
         let is_synchronous = pipeline.spec.durability == Some(Durability::Synchronous);
         Self {
             family: service.and_then(AddressFamily::of_service),
             passes_gate: service.map_or(is_synchronous, render::gate::is_routed),
+            additional: additional.collect(),
         }
     }
 }
@@ -93,10 +131,12 @@ impl Render for DesiredState {
             .as_ref()
             .map(|desired_tls| desired_tls.goal);
         let encryption = tls.map(|it| it.encryption).or(goal).unwrap_or_default();
+        let clients = self.requirements.credentials.clients.as_ref();
         let state = State {
             passwords: next.as_ref().unwrap_or(present),
             clients: &self.clients,
             users: &input.users,
+            duke_users: clients.map_or(const { &BTreeMap::new() }, |it| &it.duke_users),
             password_history: history.as_deref().map(|json| (HISTORY_JSON, json)),
             binding: self.binding(input),
             files: &input.files,
@@ -142,7 +182,7 @@ impl Render for DesiredState {
 
 impl RenderSlices for DesiredState {
     fn render_slices(&self, endpoints: &Endpoints) -> Vec<Object> {
-        render_slices(&self.resolved, self.routing, endpoints)
+        render_slices(&self.resolved, &self.routing, endpoints)
     }
 
     fn render_kept(&self, kept: &Kept) -> Vec<Object> {
@@ -154,7 +194,7 @@ impl RenderSlices for InvalidSpec {
     fn render_slices(&self, endpoints: &Endpoints) -> Vec<Object> {
         let plain = self.plain.iter();
         plain
-            .flat_map(|resolved| render_slices(resolved, self.routing, endpoints))
+            .flat_map(|resolved| render_slices(resolved, &self.routing, endpoints))
             .collect()
     }
 
@@ -185,7 +225,7 @@ fn render_kept(resolved: &Resolved, kept: &Kept, lost: Option<&Secret>) -> Vec<O
     users.into_iter().chain(budgets).chain(tls).collect()
 }
 
-fn render_slices(resolved: &Resolved, routing: Routing, endpoints: &Endpoints) -> Vec<Object> {
+fn render_slices(resolved: &Resolved, routing: &Routing, endpoints: &Endpoints) -> Vec<Object> {
     let Endpoints {
         master,
         dukes,
@@ -207,8 +247,15 @@ fn render_slices(resolved: &Resolved, routing: Routing, endpoints: &Endpoints) -
     if routing.passes_gate {
         render::gate::route_slice(&mut redis);
     }
+    let additional = resolved.services.additional.iter().map(|entry| {
+        Some(match routing.additional.get(&entry.name)? {
+            Slice::Dukes => slice::discovery(resolved, family, &entry.name, dukes),
+            Slice::Alias(address) => hash::stamp(alias::slice(resolved, entry, *address)),
+        })
+    });
     [Some(redis), Some(duke), metrics]
         .into_iter()
+        .chain(additional)
         .flatten()
         .map(|slice| Object::EndpointSlice(Arc::new(slice)))
         .collect()

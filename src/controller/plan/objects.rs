@@ -101,10 +101,13 @@ pub fn changes(
 }
 
 /// Whether a slice would send the clients of an unrelated Service to this group.
+///
+/// The slice of an additional Service is rendered only while it cannot.
 fn routes_foreign_service(object: &Object, outcomes: &Outcomes) -> bool {
     let labels = object.meta().labels.as_ref();
     let service = labels.and_then(|it| it.get(label::SERVICE_NAME));
-    service.is_some_and(|name| {
+    let main = service.filter(|it| it.starts_with("pipeline-"));
+    main.is_some_and(|name| {
         outcomes.is_foreign(&ObjectId {
             kind: Kind::Service,
             name: name.clone(),

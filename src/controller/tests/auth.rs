@@ -123,6 +123,39 @@ async fn a_restarted_server_allows_config_get_only_with_the_opt_in() {
 }
 
 #[tokio::test]
+async fn a_new_group_grants_a_restricted_default_user_nothing_until_a_server_accepts_the_rules() {
+    let api = cluster(&json!({ "defaultUserPermissions": "~app:* +@raed" }));
+    settle(&operator(&api), &api).await;
+    let file = held(&api, SECRET, "users.acl");
+    let lines: Vec<&str> = file
+        .lines()
+        .filter(|it| it.starts_with("user default "))
+        .collect();
+    assert!(
+        matches!(lines.as_slice(), [only] if only.contains(" nopass -@all (")),
+        "{lines:?}"
+    );
+}
+
+#[tokio::test]
+async fn dukes_with_a_user_of_their_own_are_never_open_and_servers_do_not_know_it() {
+    let user = json!({ "name": "sentinel", "passwordSecret": { "name": "app" } });
+    let api = cluster(&json!({ "duke": { "users": [user] } }));
+    let line = format!("sentinel {}\n", client::hash("watch"));
+    for (reading, expected) in [
+        (Reading::Missing, ""),
+        (found("watch"), &line),
+        (Reading::Missing, &line),
+    ] {
+        settle(&operator_reading(&api, reading), &api).await;
+        assert_eq!(held(&api, SECRET, "clients.sha256"), expected);
+        assert!(!held(&api, SECRET, "users.acl").contains("sentinel"));
+        has_served(&api);
+    }
+    assert_eq!(condition(&api), "PasswordUnusable");
+}
+
+#[tokio::test]
 async fn a_group_whose_secret_is_missing_is_made_closed_and_opened_by_the_password_alone() {
     let api = cluster(&json!({ "auth": { "secret": { "name": "app" } } }));
     settle(&operator_reading(&api, Reading::Missing), &api).await;

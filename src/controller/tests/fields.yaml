@@ -22,6 +22,12 @@ auth.users.0.permissions:
   values: [+get, +set]
   isInvisible: true
 auth.users.0.replication: { isInvisible: true }
+defaultUserPermissions: { values: [+get, +set], isInvisible: true }
+duke.users:
+  with: { duke: { users: [{ name: watch, passwordSecret: { name: two } }] } }
+networking.networkPolicy.ipBlocks:
+  with: { networking: { networkPolicy: { enabled: true } } }
+  values: [[{ cidr: 10.0.0.0/8 }], [{ cidr: 10.0.0.0/8, except: [10.1.0.0/16] }]]
 # Acts while the servers listen on both ports. render/binding.rs covers that.
 binding.tls: { isInvisible: true }
 bindings:
@@ -138,6 +144,8 @@ networking.networkPolicy.clients.0.podSelector: *selector
 
 services.additional:
   with: { services: { additional: [{ name: old, target: Master }] } }
+services.additional.0.hostnames:
+  values: [[old-0], [old-0, old-1]]
 services.additional.0.tlsPort:
   with: { tls: {} }
   ignore: ["^secrets/pipeline-oolong-(binding|ca|tls)/"]

@@ -59,7 +59,7 @@ pub use sharded::spec::{ShardedPipeline, ShardedPipelineSpec};
 pub use slots::Slots;
 pub use spec::{
     Durability, ExporterSpec, PullPolicy,
-    auth::{AuthSpec, Discovery},
+    auth::{AuthSpec, Discovery, DukeUser},
     backup::{BackupSpec, ContinuousSpec},
     binding::{BindingSpec, UserBinding},
     external::{Expose, ExternalSpec, ExternalType},

@@ -190,6 +190,8 @@ pub struct State<'a> {
     pub passwords: &'a Passwords,
     pub clients: &'a ClientAccess,
     pub users: &'a BTreeMap<String, ApplicationUser>,
+    /// The passwords of `spec.duke.users`, by name.
+    pub duke_users: &'a BTreeMap<String, ClientAccess>,
     /// The key and content of the record of overwritten passwords.
     pub password_history: Option<(&'a str, &'a [u8])>,
     /// What the binding Secret contains, once that is known.
@@ -245,6 +247,7 @@ pub fn objects(
         passwords,
         clients,
         users,
+        duke_users: &BTreeMap::new(),
         password_history: None,
         binding: None,
         files: &Files::of(resolved),
@@ -349,6 +352,11 @@ fn data_config(resolved: &Resolved, state: &State<'_>) -> ConfigMap {
 
 fn users_secret(resolved: &Resolved, state: &State<'_>) -> Secret {
     let mut secret = user::secret(resolved, state.passwords, state.clients, state.users);
+    if !resolved.duke_users.is_empty() {
+        let list = user::list_with(state.clients, state.duke_users);
+        let data = secret.data.get_or_insert_default();
+        data.insert(user::CLIENTS.to_owned(), ByteString(list.into()));
+    }
     if let Some((key, history)) = state.password_history {
         // Released operators hash in two stages. Another hash would rewrite the Secret on upgrade.
         secret = hash::stamp(secret);

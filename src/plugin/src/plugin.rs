@@ -19,6 +19,7 @@ use jiff::Timestamp;
 use serde::Serialize;
 use serde_json::json;
 
+pub use self::migrate::switchover::run as run_switchover;
 use self::{
     arguments::{Arguments, Command, Format, LogArguments, StatusArguments},
     capacity::{Capacity, Pages},

@@ -18,8 +18,8 @@ pub struct Secrets {
     pub peer: String,
     /// Of user `agent` at this Duke, who may ask for a hand-over; empty if there is no such user.
     pub agent: String,
-    /// Of those who ask for the master: SHA-256 hashes, 64 hexadecimal digits each. Anybody may ask if there is no such
-    /// list, and nobody if it is empty.
+    /// Of those who ask for the master: SHA-256 hashes, 64 hexadecimal digits each, after `USER ` unless they are for
+    /// `default`. Anybody may ask if there is no such list, and nobody if it is empty.
     pub clients: Option<BTreeSet<String>>,
 }
 

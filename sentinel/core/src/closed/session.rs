@@ -160,7 +160,7 @@ impl Closed {
             .any(|known| same(password, known.as_bytes()));
         let (right, user) = match user {
             "operator" if knows && !self.is_external(client) => (Right::Admin, "operator"),
-            "default" if self.passwords.admit(password) => (Right::Discover, "default"),
+            _ if self.passwords.admit(user, password) => (Right::Discover, "default"),
             _ => return self.refuse_login(client, WRONG_PASSWORD),
         };
         let session = self.session(client);

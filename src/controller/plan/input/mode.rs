@@ -144,6 +144,7 @@ impl Change {
                 ServerCommand::Cluster { .. } => Self::Membership,
                 ServerCommand::DelayStop { .. } => Self::RollingUpdate,
                 ServerCommand::DeleteUser { .. }
+                | ServerCommand::ResetClientRights { .. }
                 | ServerCommand::SetClientAccess { .. }
                 | ServerCommand::SetNode { .. }
                 | ServerCommand::SetUser { .. }

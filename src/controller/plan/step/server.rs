@@ -39,6 +39,11 @@ pub(crate) enum ServerCommand {
         /// Whether the server may be a master now.
         demotes: bool,
     },
+    /// Lift the restrictions of the user `default` at a running data node.
+    ResetClientRights {
+        /// The ACL rules that replace them.
+        rights: String,
+    },
     /// Tell a running data node who may log in as an ordinary client.
     SetClientAccess {
         /// Who may.
@@ -84,6 +89,7 @@ impl ServerCommand {
             Self::DeleteUser { .. } => "DeleteUser",
             Self::Promote { .. } => "Promote",
             Self::Replicate { .. } => "Replicate",
+            Self::ResetClientRights { .. } => "ResetClientRights",
             Self::SetClientAccess { .. } => "SetClientAccess",
             Self::SetNode { .. } => "SetNode",
             Self::SetTls { .. } => "SetTls",

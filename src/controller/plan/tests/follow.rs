@@ -4,7 +4,7 @@ use k8s_openapi::api::{
     apps::v1::{Deployment, DeploymentStatus},
     core::v1::Service,
 };
-use pipeline_mover_api::restore::Target;
+use pipeline_mover_api::{Position, restore::Target};
 use serde_json::{Value, json};
 
 use super::scene::{
@@ -518,6 +518,21 @@ fn a_serving_group_becomes_a_standby_with_consent_and_after_its_dukes_stop() {
     all_report(&mut scene, &copy(100));
     assert_eq!(next_stage(&mut scene), Stage::Following);
     assert_eq!(scene.observed.status.last_master, None);
+}
+
+#[test]
+fn a_stated_position_stands_in_for_the_fence() {
+    for (history, offset, stage) in [
+        (HISTORY, 100, Stage::Promoting),
+        (HISTORY, 101, Stage::Following),
+        (OTHER, 100, Stage::Following),
+    ] {
+        let mut scene = standby();
+        request_promotion(&mut scene, Promote::WhenFenced);
+        let history = history.to_owned();
+        scene.desired.master.follow.fenced_at = vec![Position { history, offset }];
+        assert_eq!(next_stage(&mut scene), stage, "{offset}");
+    }
 }
 
 #[test]

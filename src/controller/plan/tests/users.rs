@@ -151,6 +151,26 @@ fn who_is_taken_out_of_the_spec_goes_everywhere_also_from_a_server_that_comes_ba
     assert_eq!(scene.steps(), [gone(2)]);
 }
 
+#[test]
+fn the_default_user_is_restricted_like_any_other_but_never_deleted() {
+    let restricted = user("one", "~app:* +@read");
+    let mut scene = Scene::settled(1, 1);
+    knows(&mut scene, 0, &[]);
+    want(&mut scene, "default", Some(&restricted), None);
+    assert_eq!(scene.steps(), [format!("SetUser {} default", node(0).ip())]);
+    assert!(in_file(&scene).is_empty());
+    knows(&mut scene, 0, &[("default", &restricted)]);
+    assert_eq!(in_file(&scene)["default"], restricted);
+
+    scene.desired.credentials.users.clear();
+    scene.desired.credentials.clients = Some(ClientAccess::Open.into());
+    let steps = scene.steps();
+    assert!(
+        matches!(steps.as_slice(), [only] if only.starts_with("ResetClientRights")),
+        "{steps:?}"
+    );
+}
+
 /// A group that knows `old` as `reader`, and has refused the rights of `new`.
 fn refusing(old: &ApplicationUser, new: &ApplicationUser) -> Scene {
     let mut scene = settled(old);

@@ -110,7 +110,7 @@ pub struct Logins {
     pub clients: ClientAccess,
     /// Whether that user may run `CONFIG GET`.
     pub reads_config: bool,
-    /// As one of the users of applications, by name.
+    /// As one of the users of applications, by name. [`CLIENT_USER`] is among them while it is restricted.
     pub users: BTreeMap<String, HeldUser>,
     /// As one of all others, which are the group's own, by name.
     pub own: BTreeMap<String, ClientAccess>,
@@ -126,9 +126,10 @@ impl Logins {
         for (name, rules) in lines.lines().filter_map(user) {
             if name == CLIENT_USER {
                 clients = Some(rules);
-            } else if let Some(held) = HeldUser::from_rules(rules) {
+            }
+            if let Some(held) = HeldUser::from_rules(rules) {
                 users.insert(name.to_owned(), held);
-            } else {
+            } else if name != CLIENT_USER {
                 own.insert(name.to_owned(), ClientAccess::from_rules(rules));
             }
         }

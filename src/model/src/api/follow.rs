@@ -2,7 +2,7 @@
 
 #![expect(missing_docs, reason = "the remaining names explain themselves")]
 
-use pipeline_mover_api::restore::Target;
+use pipeline_mover_api::{Position, restore::Target};
 
 use super::{
     ConditionType, FollowStatus, PipelineStatus, Promote, SourceSpec, StoreSpec, mover::Task,
@@ -29,6 +29,8 @@ pub struct Request {
     pub origin: Option<Box<Origin>>,
     /// Whether the spec has `standby`, even a promoted one.
     pub has_standby: bool,
+    /// The last writes of the source's masters, if the spec names them.
+    pub fenced_at: Vec<Position>,
     pub read_only: bool,
     /// Why the origin is the store of `spec.backup`, if it is.
     pub own_store: Option<OwnStore>,

@@ -62,7 +62,7 @@ impl Names {
         }
     }
 
-    /// The Services of `spec.services.additional`.
+    /// The Services of `spec.services.additional`, and the names below them.
     #[must_use]
     pub fn additional_services(&self) -> &[String] {
         &self.additional_services
@@ -213,6 +213,12 @@ impl Names {
     #[must_use]
     pub fn duke_slice(&self) -> String {
         format!("{}-duke", self.data())
+    }
+
+    /// The operator's EndpointSlice of an additional Service. No other name has a dot.
+    #[must_use]
+    pub fn additional_slice(&self, service: &str) -> String {
+        format!("{}.{service}", self.data())
     }
 
     /// The EndpointSlice that points to the exporters of all data pods.

@@ -13,10 +13,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use crate::api::{
-    AdditionalService, AuthSpec, BackupSpec, BindingSpec, BootstrapSpec, DisruptionBudgetSpec,
-    Durability, ExporterSpec, MasterUpdateStrategy, MemorySpec, Metadata, ModulesSpec,
-    MonitoringSpec, NetworkingSpec, PipelineStatus, PodTemplate, PullPolicy, ResizePolicy,
-    ServiceOptions, ShardSpec, StandbySpec, StorageSpec, TlsSpec, UserBinding,
+    AdditionalService, AuthSpec, BackupSpec, BindingSpec, BootstrapSpec, Discovery,
+    DisruptionBudgetSpec, DukeUser, Durability, ExporterSpec, MasterUpdateStrategy, MemorySpec,
+    Metadata, ModulesSpec, MonitoringSpec, NetworkingSpec, PipelineStatus, PodTemplate, PullPolicy,
+    ResizePolicy, ServiceOptions, ShardSpec, StandbySpec, StorageSpec, TlsSpec, UserBinding,
     discovery::{Announce, DiscoverySpec},
     maintenance::MaintenanceSpec,
     names::Names,
@@ -116,6 +116,13 @@ pub struct PipelineSpec {
     // Not a field of `auth`, because an older CRD would prune that to `auth: {}`, its opposite.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub no_password: bool,
+
+    /// ACL rules of the user `default`, such as `~* &* +@all -flushall`, applied without restarts. Anything that is not granted
+    /// is denied, as in `auth.users`. Defaults to all keys, channels and data commands.
+    // Not a field of `auth`, because a group without a password has none.
+    #[schemars(length(max = 2048))]
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub default_user_permissions: String,
 
     /// TLS for clients and all traffic within the group. With `{}` the operator runs a CA, in the
     /// Secret `pipeline-<NAME>-ca`, and renews the certificate. Defaults to no TLS.
@@ -227,13 +234,18 @@ impl Pipeline {
     /// The names of its objects and hosts.
     #[must_use]
     pub fn names(&self) -> Names {
-        let additional = self.spec.services.additional.iter().map(|it| &it.name);
+        let services = &self.spec.services.additional;
+        let below = services.iter().flat_map(|service| {
+            let hostnames = service.hostnames.iter();
+            hostnames.map(|it| format!("{it}.{}", service.name))
+        });
+        let additional = services.iter().map(|it| &it.name);
         let of_parent = self.spec.shard.iter().flat_map(|it| &it.parent_services);
         Names::new(self.metadata.name.as_deref().unwrap_or_default())
             .with_parent(self.spec.shard.as_ref().map(|it| it.parent.clone()))
             .with_dns(
                 self.spec.networking.cluster_domain.clone(),
-                additional.chain(of_parent).cloned().collect(),
+                additional.chain(of_parent).cloned().chain(below).collect(),
             )
     }
 }
@@ -243,6 +255,13 @@ impl PipelineSpec {
     pub fn drop_unknown_pod_fields(&mut self) {
         self.pipeline.unknown.clear();
         self.duke.unknown.clear();
+    }
+
+    /// Whether the Dukes require a login from clients.
+    #[must_use]
+    pub fn dukes_need_login(&self) -> bool {
+        let mut auth = self.auth.iter();
+        !self.duke.users.is_empty() || auth.any(|it| it.discovery == Discovery::Password)
     }
 
     /// Whether clients are to receive hostnames instead of IP addresses.
@@ -458,9 +477,15 @@ pub struct DukeSpec {
 
     /// A `redis_exporter` sidecar in each Duke pod, for Redis Sentinel dashboards
     /// (`redis_sentinel_*`). Dukes serve their own metrics without it. Incompatible with
-    /// `auth.discovery: Password`.
+    /// `auth.discovery: Password` and `users`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub exporter: Option<ExporterSpec>,
+
+    /// Logins for Sentinel clients, which give no access to the data. With any, the Dukes require one of them or a password of the
+    /// servers' user `default`. Adding the first or removing the last restarts the Dukes one at a time.
+    #[schemars(length(max = 32))]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub users: Vec<DukeUser>,
 
     /// Affinity of the Dukes. `podAntiAffinity` replaces the preference for separate nodes.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -528,6 +553,7 @@ impl Default for DukeSpec {
             command: Vec::new(),
             quorum: None,
             exporter: None,
+            users: Vec::new(),
             affinity: None,
             tolerations: None,
             hard_anti_affinity: None,
@@ -559,7 +585,7 @@ pub struct ServicesSpec {
     #[serde(default, skip_serializing_if = "is_default")]
     pub discovery: ServiceOptions,
 
-    /// More ClusterIP Services, for clients that expect another name. Generated certificates
+    /// More Services, for clients that expect another name. Generated certificates
     /// include these names. The operator never takes over an existing Service, but a standby waits for the plugin to hand one over.
     #[schemars(length(max = 16))]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]

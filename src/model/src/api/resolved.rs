@@ -47,6 +47,10 @@ pub struct Resolved {
     pub auth: Auth,
     /// Whether the user `default` may run `CONFIG GET` once it has a password.
     pub allows_config_get: bool,
+    /// The ACL rules that the spec grants the user `default`, if it restricts that user.
+    pub default_user_rules: Option<String>,
+    /// The logins that only the Dukes accept.
+    pub duke_users: Vec<super::DukeUser>,
     /// The users of applications beside `default`.
     pub users: Vec<User>,
     /// Whether a Secret tells applications how to reach the group.

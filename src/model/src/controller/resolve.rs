@@ -57,6 +57,7 @@ pub fn resolve(pipeline: &Pipeline, defaults: &Defaults) -> Result<Resolved, Unr
         durability,
         auth,
         no_password,
+        default_user_permissions,
         tls,
         binding,
         monitoring,
@@ -111,6 +112,8 @@ pub fn resolve(pipeline: &Pipeline, defaults: &Defaults) -> Result<Resolved, Unr
         defaults: pipeline.annotations().get(label::DEFAULTS).cloned(),
         auth: resolve_auth(auth.as_ref(), &mut problems),
         allows_config_get: auth.as_ref().is_some_and(|auth| auth.allow_config_get),
+        default_user_rules: user::default_rules(default_user_permissions, &mut problems),
+        duke_users: user::of_dukes(duke, &mut problems),
         users: user::resolve(auth.as_ref(), &mut problems),
         binding: binding.enabled,
         binding_template: binding::resolve(binding, &mut problems),
@@ -127,7 +130,11 @@ pub fn resolve(pipeline: &Pipeline, defaults: &Defaults) -> Result<Resolved, Unr
         data,
         duke: duke::resolve(duke, &common, defaults, &mut problems),
         durability,
-        discovery: auth.as_ref().map_or(Discovery::Open, |auth| auth.discovery),
+        discovery: if pipeline.spec.dukes_need_login() {
+            Discovery::Password
+        } else {
+            Discovery::Open
+        },
         inherited: metadata::resolve("spec.inheritedMetadata", inherited_metadata, &mut problems),
         services: service::resolve(services, &mut problems),
         master_requires_readiness: services.master_requires_readiness,
@@ -169,8 +176,8 @@ fn resolve_dependent(pipeline: &Pipeline, resolved: &mut Resolved, problems: &mu
     lifecycle::resolve(&pipeline.spec, resolved, problems);
     durability::report_scripts_in_time(&mut resolved.data, &resolved.duke);
     if resolved.duke.exporter.is_some() && resolved.discovery == Discovery::Password {
-        let why = "cannot authenticate with spec.auth.discovery: Password; disable it and scrape \
-            the Dukes' own metrics";
+        let why = "cannot authenticate with spec.auth.discovery: Password or spec.duke.users; \
+            disable it and scrape the Dukes' own metrics";
         problems.add("spec.duke.exporter", why);
     }
     resolved.backup = backup::resolve(pipeline.spec.backup.as_deref(), resolved, problems);

@@ -214,12 +214,12 @@ impl Object {
         self.downcast()
     }
 
-    /// The same object, to be written over one live object only; a Secret only over what was seen of it, because an
-    /// operator that was held up must not bring back former passwords.
+    /// The same object, to be written over one live object only; a Secret or Service only over what was seen of it, because
+    /// an operator that was held up must not bring back former passwords, or retake a Service that was handed back.
     #[must_use]
     pub fn over(mut self, live: &Self) -> Self {
-        let is_secret = self.kind() == Kind::Secret;
-        let version = live.meta().resource_version.clone().filter(|_| is_secret);
+        let is_guarded = [Kind::Secret, Kind::Service].contains(&self.kind());
+        let version = live.meta().resource_version.clone().filter(|_| is_guarded);
         let uid = live.meta().uid.clone();
         let metadata = self.meta_mut();
         (metadata.uid, metadata.resource_version) = (uid, version);

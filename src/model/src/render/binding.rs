@@ -185,6 +185,10 @@ fn with_login(
                 .map(|(key, text)| (key, text.into_bytes())),
         );
     }
+    if password.is_none() && !resolved.duke_users.is_empty() {
+        // This Secret has no login for the Dukes, and libraries prefer Sentinel keys to `host`.
+        data.retain(|key, _| !key.contains("sentinel."));
+    }
     data.insert(client::PASSWORD, password.unwrap_or_default().to_vec());
     data.insert(client::USERNAME, user.into());
     let certificates = bundle.map(|it| it.authorities.concat());

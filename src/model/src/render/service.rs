@@ -20,6 +20,7 @@ use crate::api::{
     resolved::Resolved,
 };
 
+pub mod alias;
 pub mod external;
 pub mod pod;
 pub mod slice;
@@ -40,14 +41,12 @@ pub(super) const POD_NAME: &str = "statefulset.kubernetes.io/pod-name";
 const NO_POD_DUKE: &str = "no-pod-duke";
 /// The same for the exporters' port: the master's pod has a port `metrics` and would be there twice.
 const NO_POD_METRICS: &str = "no-pod-metrics";
+/// The role that a Service with hostnames selects. Without any selector, Kubernetes would keep and mirror its last endpoints.
+const NO_POD_ROLE: &str = "no-pod";
 
 /// The one address of the whole group.
 #[must_use]
 pub fn data(resolved: &Resolved) -> Service {
-    let to = |target: &str, port: ServicePort| ServicePort {
-        target_port: Some(IntOrString::String(target.to_owned())),
-        ..port
-    };
     let mut ports = vec![
         to(REDIS, port(REDIS, REDIS_PORT)),
         to(NO_POD_DUKE, port(DUKE, DUKE_PORT)),
@@ -140,30 +139,48 @@ fn selects(spec: &ServiceSpec, role: &str) -> bool {
 
 /// The Services of `spec.services.additional`.
 pub fn additional(resolved: &Resolved) -> impl Iterator<Item = Service> {
-    resolved.services.additional.iter().map(|service| {
-        let (component, role) = match service.target {
+    resolved.services.additional.iter().map(|entry| {
+        let (component, role) = match entry.target {
             ServiceTarget::Master => (Component::Data, label::ROLE_MASTER),
             ServiceTarget::Replicas => (Component::Data, label::ROLE_REPLICA),
             ServiceTarget::Discovery => (Component::Duke, label::ROLE_DUKE),
         };
-        let mut rendered = by_role(resolved, component, service.name.clone(), role);
-        let ports = rendered.spec.as_mut().and_then(|it| it.ports.as_mut());
-        if let Some(ports) = ports {
-            for port in ports.iter_mut() {
-                let is_tls = port.name.as_deref() == Some(REDIS_TLS);
-                let own = if is_tls {
-                    service.tls_port
-                } else {
-                    service.port
-                };
-                port.port = own.map_or(port.port, i32::from);
-            }
-            if matches!(ports.as_slice(), [plain, tls] if plain.port == tls.port) {
-                ports.remove(0);
-            }
+        let is_headless = !entry.hostnames.is_empty();
+        let role = if is_headless { NO_POD_ROLE } else { role };
+        let mut rendered = by_role(resolved, component, entry.name.clone(), role);
+        let spec = rendered.spec.get_or_insert_default();
+        spec.cluster_ip = is_headless.then(|| "None".to_owned());
+        spec.type_.take_if(|_| entry.keep_type);
+        let ports = spec.ports.get_or_insert_default();
+        for port in ports.iter_mut() {
+            let is_tls = port.name.as_deref() == Some(REDIS_TLS);
+            let own = if is_tls { entry.tls_port } else { entry.port };
+            port.port = own.map_or(port.port, i32::from);
         }
+        if matches!(ports.as_slice(), [plain, tls] if plain.port == tls.port) {
+            ports.remove(0);
+        }
+        ports.extend(
+            entry
+                .discovery_port
+                .map(|it| to(NO_POD_DUKE, port(DUKE, it))),
+        );
         rendered
     })
+}
+
+/// Whether a Service has no cluster IP, so that DNS returns its endpoints.
+#[must_use]
+pub fn is_headless(service: &Service) -> bool {
+    let spec = service.spec.as_ref();
+    spec.is_some_and(|it| it.cluster_ip.as_deref() == Some("None"))
+}
+
+fn to(target: &str, port: ServicePort) -> ServicePort {
+    ServicePort {
+        target_port: Some(IntOrString::String(target.to_owned())),
+        ..port
+    }
 }
 
 fn with_options(mut service: Service, options: &ServiceOptions) -> Service {

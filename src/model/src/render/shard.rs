@@ -147,10 +147,20 @@ pub(super) fn all_but_bus(known: &[u16]) -> NetworkPolicyIngressRule {
 /// What the user `default` may read besides [`rights::CLUSTER_CLIENT`]. Other users may be limited to some keys.
 const KEY_LISTING: &str = "+cluster|countkeysinslot +cluster|getkeysinslot +cluster|slot-stats";
 
+/// What follows the rights of the user `default`, which is granted `rules`.
+pub(super) fn client_rights(resolved: &Resolved, rules: &str) -> String {
+    if resolved.shard.is_none() {
+        String::new()
+    } else if rights::allows(rules, "cluster|getkeysinslot", "slow") {
+        format!(" {} {KEY_LISTING}", rights::CLUSTER_CLIENT)
+    } else {
+        format!(" {} +command", rights::CLUSTER_CLIENT)
+    }
+}
+
 /// The rights that an internal user needs in Cluster mode.
 fn added_rights(user: &str) -> String {
     let rights = match user {
-        access::CLIENT_USER => return format!(" {} {KEY_LISTING}", rights::CLUSTER_CLIENT),
         "agent" => " +cluster|info +cluster|nodes +cluster|meet +cluster|replicate +cluster|forget",
         "duke" => {
             " +cluster|nodes +cluster|failover +cluster|forget +cluster|addslotsrange \

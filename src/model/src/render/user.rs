@@ -45,6 +45,33 @@ fn client_rights(reads_config: bool) -> String {
     format!("~* &* +@all {bounds} {reading} +config|help +config|resetstat")
 }
 
+/// The rights of the user `default` while it has this `access` and the spec does not restrict it.
+#[must_use]
+pub fn unrestricted_rights(resolved: &Resolved, access: &ClientAccess) -> String {
+    let rights = client_rights(resolved.reads_config(access));
+    let rights = rights::without_backup(&rights, &resolved.data.container.image);
+    rights + &shard::client_rights(resolved, "+@all")
+}
+
+/// The user `default`, if the spec restricts it. It is then applied like an application's user.
+#[must_use]
+pub fn restricted(resolved: &Resolved, access: &ClientAccess) -> Option<ApplicationUser> {
+    let rules = resolved.default_user_rules.as_deref()?;
+    let mut all = vec![
+        rights::without_backup(rules, &resolved.data.container.image),
+        rights::bounds(),
+        rights::config_get(resolved.reads_config(access)).to_owned(),
+    ];
+    let harmless = [("config|help", "slow"), ("config|resetstat", rights::ADMIN)].into_iter();
+    let granted =
+        harmless.filter(|(command, categories)| rights::allows(rules, command, categories));
+    all.extend(granted.map(|(command, _)| format!("+{command}")));
+    Some(ApplicationUser {
+        access: access.clone(),
+        rights: all.join(" ") + &shard::client_rights(resolved, rules),
+    })
+}
+
 /// The rights of the Dukes: watching, giving roles, holding writes while the master is moved, and having the last copy saved.
 const DUKE_RIGHTS: &str = "+ping +info +multi +exec +replicaof +client|kill +client|setname \
      +client|pause +client|unpause +client|no-evict +bgsave";
@@ -78,10 +105,13 @@ pub fn users_acl(
     users: &BTreeMap<String, ApplicationUser>,
 ) -> String {
     let passwords_of_clients = clients.rules().join(" ");
-    let mut lines = vec![format!(
-        "user {CLIENT_USER} on {passwords_of_clients} sanitize-payload {}\n",
-        client_rights(false)
-    )];
+    let mut lines = Vec::new();
+    if !users.contains_key(CLIENT_USER) {
+        lines.push(format!(
+            "user {CLIENT_USER} on {passwords_of_clients} sanitize-payload {}\n",
+            client_rights(false)
+        ));
+    }
     for (identity, rights) in [
         (Identity::Duke, DUKE_RIGHTS),
         (Identity::Replica, REPLICA_RIGHTS),
@@ -143,6 +173,27 @@ fn client_list(clients: &ClientAccess) -> String {
     }
 }
 
+/// The same for Dukes with users of their own, who have lines of the form `USER HASH`. These Dukes are never open.
+pub(super) fn list_with(clients: &ClientAccess, users: &BTreeMap<String, ClientAccess>) -> String {
+    let named = users.iter().map(|(name, it)| (format!("{name} "), it));
+    let mut lines = Vec::new();
+    for (prefix, access) in named.chain([(String::new(), clients)]) {
+        if let ClientAccess::Hashes(hashes) = access {
+            lines.extend(hashes.iter().map(|hash| format!("{prefix}{hash}\n")));
+        }
+    }
+    lines.concat()
+}
+
+/// The passwords by which the Dukes know a user of their own, according to the Secret.
+#[must_use]
+pub fn duke_access_in_force(secret: &Secret, name: &str) -> ClientAccess {
+    let list = super::tls::text(secret, CLIENTS).unwrap_or_default();
+    let lines = list.lines().filter_map(|it| it.split_once(' '));
+    let own = lines.filter(|(user, _)| *user == name);
+    ClientAccess::Hashes(own.map(|(_, hash)| hash.to_owned()).collect())
+}
+
 /// The Secret of a Pipeline's system users, with the ACL file that servers start with.
 #[must_use]
 pub fn secret(
@@ -162,9 +213,11 @@ pub fn secret(
     data.insert(IN_FORCE_JSON.to_owned(), in_force.to_string());
     let rotation = passwords.rotation().json();
     data.extend(rotation.map(|text| (ROTATION_JSON.to_owned(), text)));
-    let own = client_rights(resolved.reads_config(clients));
-    let own = rights::without_backup(&own, &resolved.data.container.image);
-    let mut acl = users_acl(passwords, clients, users).replacen(&client_rights(false), &own, 1);
+    let mut acl = users_acl(passwords, clients, users);
+    if !users.contains_key(CLIENT_USER) {
+        let own = unrestricted_rights(resolved, clients);
+        acl = acl.replacen(&client_rights(false), &own, 1);
+    }
     if resolved.duke.replicas == 0 {
         // Without Dukes, the agent promotes its server after a restart.
         acl = acl.replacen(AGENT_RIGHTS, &format!("{AGENT_RIGHTS} +replicaof"), 1);

@@ -137,6 +137,10 @@ impl Server {
         client.send(&["INFO"]).await?;
         client.send(&["INFO", "commandstats"]).await?;
         let info = Info::from_reply(&client.reply("INFO").await?)?;
+        // Without a limit, the policy has no effect that the standby could keep.
+        if info.number("maxmemory") == Some(0) {
+            settings.remove("maxmemory-policy");
+        }
         let commands = match client.reply("INFO").await {
             Ok(reply) => commands::used(text(&reply).unwrap_or_default()),
             Err(Error::Refused { .. }) => BTreeSet::new(),

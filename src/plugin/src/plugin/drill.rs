@@ -22,7 +22,7 @@ use super::{
     written,
 };
 use crate::{
-    api::{DUKE_PORT, Discovery, MASTER_NAME, Phase, Pipeline},
+    api::{DUKE_PORT, MASTER_NAME, Phase, Pipeline},
     controller::observe::PodFacts,
 };
 
@@ -64,12 +64,11 @@ pub(super) async fn run(cluster: &Cluster, arguments: &DrillArguments) -> anyhow
         )
     });
     agree(arguments.yes).await?;
-    let discovery = pipeline.spec.auth.as_ref().map(|auth| auth.discovery);
     let request = Request::Drill(Drill {
         live: worker.live,
         dukes: format!("{}:{DUKE_PORT}", pipeline.names().duke()),
         master_name: MASTER_NAME.to_owned(),
-        dukes_need_password: discovery == Some(Discovery::Password),
+        dukes_need_password: pipeline.spec.dukes_need_login(),
     });
     let report = session::run(cluster, &worker.pod, &request, async |session| {
         conduct(cluster, session, &master, arguments).await

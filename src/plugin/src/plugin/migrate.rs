@@ -1,19 +1,31 @@
 //! `kubectl pipeline migrate`: moves a running deployment into a new group, which takes over its Services.
 //!
-//! The command keeps no state of its own. The standby's status and the [`Record`] show where an interrupted one stopped.
+//! The command keeps no state of its own. The standby's status, the Services and the [`Record`] show where an interrupted one
+//! stopped. It changes nothing that clients notice: a Job does that, in the [`switchover`].
 
 use std::error::Error;
 
-use anyhow::{Context as _, anyhow, bail, ensure};
-use k8s_openapi::api::core::v1::Service;
+use anyhow::{anyhow, bail, ensure};
+use k8s_openapi::api::core::v1::{Pod, Service};
 use kube::ResourceExt as _;
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
-use self::{plan::Plan, record::Record, source::Source};
+use self::{
+    plan::Plan,
+    record::Record,
+    source::Source,
+    switchover::{
+        job,
+        script::{Script, Transfer},
+    },
+};
 use super::{
     agree,
-    arguments::source::{Hints, MigrateArguments},
+    arguments::{
+        promote::PromoteArguments,
+        source::{Hints, MigrateArguments},
+    },
     cluster::Cluster,
     edit,
     error::describe,
@@ -27,16 +39,22 @@ use super::{
     },
     say, survey,
 };
-use crate::api::Promote;
+use crate::api::{Promote, mover::Task};
 
+mod access;
+mod gitops;
 mod helm;
+mod inventory;
 mod objects;
 mod plan;
 mod record;
 mod secrets;
+mod servers;
 mod source;
+pub(super) mod switchover;
 mod sync;
 mod undo;
+mod workloads;
 
 pub(super) async fn run(cluster: &Cluster, arguments: &MigrateArguments) -> anyhow::Result<()> {
     let given = &arguments.service;
@@ -45,118 +63,251 @@ pub(super) async fn run(cluster: &Cluster, arguments: &MigrateArguments) -> anyh
         !name.contains('/'),
         "name a Service of the old deployment, as service/NAME"
     );
-    let service = survey::service(cluster, name).await?;
-    let group = Box::pin(find_group(cluster, &service, arguments)).await?;
+    let (mut service, mut group) = Box::pin(find(cluster, name, arguments)).await?;
+    let chosen = arguments
+        .name
+        .as_deref()
+        .unwrap_or_else(|| default_name(name));
+    let chosen = group
+        .as_ref()
+        .map_or_else(|| chosen.to_owned(), Group::name);
+    // The Job of an interrupted command may still be running.
+    if !arguments.dry_run && Box::pin(job::finish(cluster, &chosen)).await?.is_some() {
+        (service, group) = Box::pin(find(cluster, name, arguments)).await?;
+    }
     let record = group.as_ref().map(Record::of).transpose()?.flatten();
     let record = record.filter(|it| it.has_service(name));
-    let hints = &arguments.choices.hints;
     match group.clone().zip(record) {
         Some((group, record)) if arguments.undo => {
             Box::pin(undo::run(cluster, &group, record, arguments)).await
         }
-        Some((_, record)) if record.is_undoing => {
-            bail!("the return to the old deployment was interrupted; finish it with --undo")
+        Some((group, record)) if record.is_finished && !record.is_undoing => {
+            say(&record.summary(&group, name))
         }
-        Some((group, record)) if record.is_finished => say(&record.summary(&group, name)),
         Some((group, _)) if arguments.dry_run => say(&format!(
             "The move into {group} was interrupted. Without --dry-run, the command continues it.\n"
         )),
+        Some((group, mut record)) if record.is_undoing => {
+            undo::cancel(cluster, &group, &mut record).await?;
+            Box::pin(finish(cluster, group, record, name)).await
+        }
+        Some((group, record)) if record.is_stale && record.switched(cluster).await? == 0 => {
+            Box::pin(discard_stale(cluster, &group, &record, arguments)).await?;
+            Box::pin(begin(cluster, &service, None, arguments)).await
+        }
         Some((group, record)) => {
             say(&format!("Continuing the move into {group}.\n"))?;
-            Box::pin(carry_out(cluster, group, record, name, hints)).await
+            Box::pin(carry_out(
+                cluster,
+                group,
+                record,
+                name,
+                &arguments.choices.hints,
+            ))
+            .await
         }
-        None if arguments.undo => bail!(
-            "no move of service/{name} has begun; if you gave its group another name, pass that with --name"
-        ),
-        None => {
-            let plan = Box::pin(async {
-                let plan = Plan::prepare(cluster, &service, group, arguments).await?;
-                objects::check(cluster, &plan).await.map(|()| plan)
-            });
-            let plan = plan.await;
-            let plan = plan.map_err(|it| anyhow!("{}\nNothing was changed.", describe(it)))?;
-            say(&plan.to_string())?;
-            if arguments.dry_run {
-                return Ok(());
-            }
-            agree(arguments.yes).await?;
-            let group = Box::pin(objects::create(cluster, &plan)).await?;
-            Box::pin(carry_out(cluster, group, plan.record, name, hints)).await
+        None if arguments.undo => {
+            ensure!(
+                survey::group_of(&service).is_none(),
+                "migrate has not moved service/{name}, so it has no record of what to return to"
+            );
+            say(&format!(
+                "service/{name} leads to no group, so there is nothing to undo.\n"
+            ))
         }
+        None => Box::pin(begin(cluster, &service, group, arguments)).await,
     }
 }
 
-/// The group that the Service is being moved into, or the one that has the chosen name.
-async fn find_group(
+/// The move that a `promote` amounts to, if it names a Service of a deployment in this namespace.
+pub(super) async fn for_promotion(
+    cluster: &Cluster,
+    group: &Group,
+    arguments: &PromoteArguments,
+) -> anyhow::Result<Option<MigrateArguments>> {
+    let is_plain = !(arguments.prepare || arguments.force || arguments.cancel);
+    let Some(entry) = arguments.services.first().filter(|_| is_plain) else {
+        return Ok(None);
+    };
+    let service = survey::service(cluster, &entry.name).await?;
+    let has_pods = service.spec.iter().any(|it| it.selector.is_some());
+    let is_open = has_pods && survey::group_of(&service).is_none() && !group.has_begun();
+    Ok(
+        (is_open || Record::of(group)?.is_some()).then(|| MigrateArguments {
+            service: entry.name.clone(),
+            name: Some(group.name()),
+            yes: true,
+            ..MigrateArguments::default()
+        }),
+    )
+}
+
+/// Removes a group that was promoted after the source had resumed its writes.
+async fn discard_stale(
+    cluster: &Cluster,
+    group: &Group,
+    record: &Record,
+    arguments: &MigrateArguments,
+) -> anyhow::Result<()> {
+    let old = Box::pin(Source::connect(cluster, record, &arguments.choices.hints)).await?;
+    ensure!(
+        record.has_created_group && old.has_data(),
+        "{group} was promoted too late, and lacks the source's newer writes. If the source has all data, delete the group and its \
+         PVCs, and begin again"
+    );
+    say(&format!(
+        "{group} was promoted too late, so the move begins again.\n"
+    ))?;
+    helm::restore(cluster, record).await?;
+    Box::pin(objects::discard(cluster, group, record)).await
+}
+
+async fn begin(
     cluster: &Cluster,
     service: &Service,
+    existing: Option<Group>,
     arguments: &MigrateArguments,
-) -> anyhow::Result<Option<Group>> {
-    let name = service.name_any();
-    if let Some(owner) = survey::group_of(service) {
-        return Group::find(cluster, owner).await;
+) -> anyhow::Result<()> {
+    let plan = Box::pin(async {
+        let plan = Plan::prepare(cluster, service, existing, arguments).await?;
+        objects::check(cluster, &plan).await.map(|()| plan)
+    });
+    let plan = plan.await;
+    let plan = plan.map_err(|it| anyhow!("{}\nNothing was changed.", describe(it)))?;
+    say(&plan.to_string())?;
+    if arguments.dry_run {
+        return Ok(());
     }
-    let moving = Box::pin(Record::search(cluster, &name)).await?;
+    agree(arguments.yes).await?;
+    let group = Box::pin(objects::create(cluster, &plan)).await?;
+    let (name, hints) = (service.name_any(), &arguments.choices.hints);
+    Box::pin(carry_out(cluster, group, plan.record, &name, hints)).await
+}
+
+/// The Service, and the group that it is being moved into, or else the one that has the chosen name.
+async fn find(
+    cluster: &Cluster,
+    name: &str,
+    arguments: &MigrateArguments,
+) -> anyhow::Result<(Service, Option<Group>)> {
+    let service = survey::service(cluster, name).await?;
+    let moving = match survey::group_of(&service) {
+        Some(owner) => Some(owner.clone()),
+        None => Box::pin(Record::search(cluster, name)).await?,
+    };
     let chosen = moving.as_deref().or(arguments.name.as_deref());
-    Group::find(cluster, chosen.unwrap_or_else(|| default_name(&name))).await
+    let group = Group::find(cluster, chosen.unwrap_or_else(|| default_name(name))).await?;
+    Ok((service, group))
 }
 
 async fn carry_out(
     cluster: &Cluster,
     mut group: Group,
-    mut record: Record,
+    record: Record,
     named: &str,
     hints: &Hints,
 ) -> anyhow::Result<()> {
-    let is_requested = |group: &Group| {
-        group
-            .view()
-            .spec
-            .standby
-            .is_none_or(|it| it.promote != Promote::Never)
-    };
-    let is_resumed = group.has_begun() || is_requested(&group);
-    if !is_resumed {
-        if let Err(error) = Box::pin(prepare(cluster, &group, &record)).await {
+    let promote = group.view().spec.standby.map(|it| it.promote);
+    let is_promoted = group.has_begun() || promote.is_none_or(|it| it == Promote::Force);
+    if !is_promoted {
+        Box::pin(admit_link(cluster, &group, &record)).await?;
+        if promote == Some(Promote::Never)
+            && let Err(error) = Box::pin(prepare(cluster, &group, &record)).await
+        {
             return Err(Box::pin(give_up(cluster, &group, &record, error)).await);
         }
         group = group.request(cluster, Promote::WhenFenced).await?;
     }
-    // While applications can still write.
-    let mut source = Box::pin(Source::connect(cluster, &record, hints)).await?;
-    helm::release(cluster, &record, &group).await?;
-    if is_resumed && group.has_begun() {
-        Box::pin(source.ensure_fenced(cluster, &record, &group, named)).await?;
+    let old = Box::pin(Source::connect(cluster, &record, hints)).await?;
+    if is_promoted && promote != Some(Promote::Force) && record.switched(cluster).await? == 0 {
+        ensure!(
+            old.is_fenced(),
+            "{group} is promoted, but the old master is down or has no fence, so it may have newer writes.\n\
+             To keep the old master's data, begin again after: kubectl pipeline migrate service/{named} --undo --discard-writes\n\
+             To keep the group's, set its standby.promote to Force, and repeat this command"
+        );
     }
-    let at_fence = if source.is_fenced() {
-        AtFence::Resume
-    } else {
-        AtFence::Set
+    ensure!(
+        is_promoted || old.has_all_masters(),
+        "a master of the source is down; repeat this command when it runs"
+    );
+    helm::release(cluster, &record, &group).await?;
+    let group = service::list(cluster, &group, &record.entries).await?;
+    let mut services = Box::pin(service::replacements(cluster, &group, &record.entries)).await?;
+    for service in &mut services {
+        (
+            service.metadata.resource_version,
+            service.metadata.managed_fields,
+        ) = (None, None);
+    }
+    let from = old.members().map(|it| source::departing(it, &record));
+    let script = Script {
+        group: group.name(),
+        is_return: false,
+        transfer: if is_promoted {
+            Transfer::None
+        } else {
+            Transfer::Replication
+        },
+        from: from.collect::<anyhow::Result<_>>()?,
+        to: servers::receiving(cluster, &group).await?,
+        services: services.iter().map(|it| json!(it)).collect(),
+        probes: record.probes(group.view().spec.tls.is_some()),
+        dukes: Vec::new(),
+        changes: workloads::stop(&record.workloads, &record.old_pods(cluster).await?),
+        master_name: None,
+        client_login: Vec::new(),
     };
-    let promoted = Box::pin(cut_over::wait(cluster, &group, at_fence)).await?;
-    group = promoted.context("the standby was not promoted")?;
-    let stuck = || {
-        format!(
-            "applications cannot write until you repeat this command, because {group} is promoted"
-        )
-    };
-    let switched = Box::pin(service::take_over(cluster, &group, &record.entries)).await;
-    switched.with_context(stuck)?;
-    Box::pin(source.retire(cluster, &record))
-        .await
-        .with_context(stuck)?;
+    let outcome = Box::pin(job::run(cluster, &group, &old.pods(), &script)).await?;
+    if record.switched(cluster).await? == 0 {
+        helm::restore(cluster, &record).await?;
+        bail!(
+            "{outcome}\nThe source serves the clients. Repeat this command to try again, or add --undo to give up."
+        );
+    }
+    say(&format!("{outcome}\n"))?;
+    Box::pin(finish(cluster, group, record, named)).await
+}
 
+/// The steps that the clients do not wait for.
+async fn finish(
+    cluster: &Cluster,
+    mut group: Group,
+    mut record: Record,
+    named: &str,
+) -> anyhow::Result<()> {
     // A Helm upgrade may have taken the objects back before the Services were switched.
     helm::release(cluster, &record, &group).await?;
+    access::revoke(cluster, &group).await?;
     Box::pin(await_adoption(cluster, &record)).await?;
-    record.is_finished = true;
-    let mut patch = json!({ "metadata": { "annotations": record.annotation() } });
-    if edit::ensure_not_applied(group.metadata(), &[group.root(), &["standby"]].concat()).is_ok() {
-        let spec = group.root().iter().fold(&mut patch, |it, key| &mut it[key]);
-        *spec = json!({ "standby": null });
+    if group.view().spec.standby.is_some() {
+        Box::pin(cut_over::wait(cluster, &group, AtFence::Wait)).await?;
     }
-    group = group.patch(cluster, patch).await?;
+    let path = [group.root(), &["standby"]].concat();
+    let standby = edit::ensure_not_applied(group.metadata(), &path).err();
+    let standby = standby.map(|_| json!({ "fencedAt": null }));
+    group = group.change(cluster, json!({ "standby": standby })).await?;
+    helm::hand_over(cluster, &record, &group).await?;
+    record.is_finished = true;
+    group = record.save(cluster, &group).await?;
     say(&record.summary(&group, named))
+}
+
+/// Lets the links and the old pods reach each other, before the first link exists.
+async fn admit_link(cluster: &Cluster, group: &Group, record: &Record) -> anyhow::Result<()> {
+    let mut pods = record.old_pods(cluster).await?;
+    let links = inventory::pipelines(group).into_iter().map(|name| {
+        let mut link = Pod::default();
+        link.metadata.labels = Some(Task::Link.labels(&name));
+        link
+    });
+    pods.extend(links.take(if group.is_sharded() {
+        record.directives.len()
+    } else {
+        1
+    }));
+    pods.extend(inventory::pods(cluster, group).await?);
+    Box::pin(access::admit(cluster, group, &pods)).await
 }
 
 /// Without `spec.standby`, the operator would report a Service that it has not adopted yet.
@@ -211,7 +362,9 @@ async fn give_up(
     }
     match Box::pin(sync::only_copy(cluster, group)).await {
         Ok(None) => {}
-        Ok(Some(warning)) => return anyhow!("{cause}\n{warning} To remove it, pass --undo."),
+        Ok(Some(warning)) => {
+            return anyhow!("{cause}\n{warning} To remove it, pass --undo --discard-writes.");
+        }
         Err(error) => return anyhow!("{cause}\n{group} remains a standby: {}", describe(error)),
     }
     match objects::discard(cluster, group, record).await {

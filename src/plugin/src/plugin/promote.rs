@@ -117,14 +117,15 @@ pub(super) async fn check_for_move(
     followers: &[Pipeline],
     services: &[AdditionalService],
 ) -> anyhow::Result<Vec<String>> {
-    let mut findings = progress::findings(followers);
+    let mut failures = progress::failures(followers);
     // The link stops copying from the master within seconds.
-    findings.retain(|it| !it.contains("Topology: "));
+    failures.retain(|it| !it.contains("Topology: "));
     ensure!(
-        findings.is_empty(),
+        failures.is_empty(),
         "checks failed:\n  {}",
-        findings.join("\n  ")
+        failures.join("\n  ")
     );
+    say(&progress::missing_commands(followers))?;
     check(cluster, group, followers, services, false).await
 }
 

@@ -6,11 +6,11 @@ use kube::{ResourceExt as _, api::ListParams};
 use serde_json::{Value, json};
 
 use super::{
-    arguments::{Command, LogArguments, StatusArguments},
+    arguments::{Command, LogArguments, StatusArguments, promote::PromoteArguments},
     cluster::Cluster,
     edit,
     kubectl::logs,
-    order,
+    migrate, order,
     progress::note,
     promote,
     report::Report,
@@ -337,12 +337,7 @@ pub(super) async fn run(cluster: &Cluster, command: &Command) -> anyhow::Result<
             let report = super::with_progress("collecting objects and logs", collect).await?;
             super::save_report(&report, &it.name(), file.clone())
         }
-        Command::Promote(arguments) => {
-            Box::pin(promote::shards::run(
-                cluster, &it.parent, &it.shards, arguments,
-            ))
-            .await
-        }
+        Command::Promote(arguments) => Box::pin(promote_shards(cluster, &it, arguments)).await,
         Command::Backup(_)
         | Command::Import(_)
         | Command::Migrate(_)
@@ -368,6 +363,19 @@ pub(super) async fn refuse_drill(cluster: &Cluster, name: &str) -> anyhow::Resul
         );
     }
     Ok(())
+}
+
+async fn promote_shards(
+    cluster: &Cluster,
+    sharded: &Sharded,
+    arguments: &PromoteArguments,
+) -> anyhow::Result<()> {
+    let Sharded { parent, shards } = sharded;
+    let group = promote::standby::Group::Sharded(parent.clone().into());
+    match Box::pin(migrate::for_promotion(cluster, &group, arguments)).await? {
+        Some(arguments) => Box::pin(migrate::run(cluster, &arguments)).await,
+        None => Box::pin(promote::shards::run(cluster, parent, shards, arguments)).await,
+    }
 }
 
 #[cfg(test)]

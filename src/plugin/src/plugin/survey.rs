@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use anyhow::{Context as _, bail, ensure};
-use futures::{StreamExt as _, TryStreamExt as _, stream};
+use futures::{StreamExt as _, stream};
 use k8s_openapi::api::{
     core::v1::{PersistentVolumeClaim, Pod, Service},
     networking::v1::NetworkPolicy,
@@ -14,7 +14,10 @@ use k8s_openapi::api::{
 use kube::{ResourceExt as _, api::ListParams};
 
 use self::{
+    address::Addresses,
+    client::Client,
     member::{Member, Role},
+    proxy::Answer,
     route::Route,
     server::Details,
     tunnel::Connection,
@@ -22,11 +25,15 @@ use self::{
 use super::{arguments::source::Hints, cluster::Cluster};
 use crate::api::label;
 
+mod address;
+mod client;
 pub(super) mod credentials;
 pub(super) mod material;
 pub(super) mod member;
+mod proxy;
 pub(super) mod route;
 pub(super) mod server;
+mod session;
 pub(super) mod tunnel;
 
 /// Each connection runs a `kubectl port-forward`.
@@ -48,6 +55,9 @@ pub(super) struct Survey {
     pub(super) policies: Vec<NetworkPolicy>,
     /// The Services that lead to the members.
     pub(super) routes: Vec<Route>,
+    /// The separate pods that must stop with the members: their proxies, and any that keeps a Service pointed at the master.
+    pub(super) proxies: Vec<Pod>,
+    clients: Vec<Client>,
 }
 
 /// The name in `service/NAME`, as kubectl reads it.
@@ -85,12 +95,12 @@ impl Survey {
             selected > 0,
             "service/{name} selects no running pod; start its pods, or for a server outside the cluster write spec.standby yourself"
         );
-        ensure!(
-            !route::selected(service, &objects.pods).all(route::is_proxy),
-            "service/{name} leads to HAProxy; name the Service of its servers, which moves both"
-        );
-        let found = Box::pin(objects.members(cluster, std::slice::from_ref(service), hints));
-        let mut found = found.await?;
+        let mut search = Search::new(cluster, &objects, hints);
+        Box::pin(search.follow(std::slice::from_ref(service))).await;
+        if search.found.is_empty() {
+            Box::pin(search.follow(&objects.behind(cluster, service).await)).await;
+        }
+        let mut found = Box::pin(search.finish()).await?;
         ensure!(
             !found.is_empty(),
             "service/{name} does not lead to Redis or Valkey, because none of its ports replies to PING; check the name. \
@@ -99,12 +109,25 @@ impl Survey {
         found.sort_by_key(|(it, _)| std::cmp::Reverse((it.role == Role::Master, it.dataset())));
         let (members, mut connections): (Vec<_>, Vec<_>) = found.into_iter().unzip();
         check_topology(&name, &members)?;
-        let details = Details::ask(&mut connections[0], &members[0]).await?;
+        let mut details = Details::ask(&mut connections[0], &members[0]).await?;
+        if let Some(index) = members.iter().position(|it| it.role == Role::Sentinel) {
+            let users = connections[index].call(&["ACL", "LIST"]).await?;
+            details.sentinel_users = users.unwrap_or_default();
+        }
         let policies = cluster.api().list(&ListParams::default()).await;
+        let proxies = Box::pin(proxy::find(cluster, &objects, &members)).await;
+        let routes = route::all(&objects, &members, &proxies);
+        ensure!(
+            routes.iter().any(|it| it.entry.name == name),
+            "service/{name} leads to a client of pod/{}, not to a server or its proxy; name a Service of the servers",
+            members[0].name()
+        );
         let mut survey = Self {
             service: name,
             namespace: cluster.namespace.clone(),
-            routes: route::all(&objects.services, &objects.pods, &members),
+            proxies: proxy::pods(&objects, &members, &routes),
+            clients: Box::pin(client::find(cluster, &objects, &members, &routes)).await,
+            routes,
             members,
             details,
             claim: None,
@@ -169,33 +192,38 @@ impl Survey {
     }
 }
 
-/// Connects to the servers and Sentinels that these Services lead to, or led to, and to their peers.
+/// Connects to the servers and Sentinels that these Services lead to, or led to, and to their peers. It omits proxies.
 pub(super) async fn connect(
     cluster: &Cluster,
     services: &[Service],
     hints: &Hints,
 ) -> anyhow::Result<Vec<(Member, Connection)>> {
     let objects = Objects::read(cluster).await?;
-    Box::pin(objects.members(cluster, services, hints)).await
+    let mut search = Search::new(cluster, &objects, hints);
+    Box::pin(search.follow(services)).await;
+    Box::pin(search.finish()).await
 }
 
-/// The Services and running pods of the namespace, except the pods of Pipelines.
+/// The Services and running pods of the namespace.
 struct Objects {
     services: Vec<Service>,
     pods: Vec<Pod>,
+    /// The pods of Pipelines, and those that are being deleted.
+    ignored: Vec<Pod>,
 }
 
 impl Objects {
     async fn read(cluster: &Cluster) -> anyhow::Result<Self> {
         let running = ListParams::default().fields("status.phase=Running");
-        let running = running.labels(&format!("!{}", label::PIPELINE));
-        let mut pods = cluster.pods.list(&running).await.context("listing pods")?;
-        pods.items
-            .retain(|it| it.metadata.deletion_timestamp.is_none());
+        let pods = cluster.pods.list(&running).await.context("listing pods")?;
+        let (ignored, pods) = pods.items.into_iter().partition(|it| {
+            it.metadata.deletion_timestamp.is_some() || it.labels().contains_key(label::PIPELINE)
+        });
         let services = cluster.api().list(&ListParams::default()).await;
         Ok(Self {
             services: services.context("listing Services")?.items,
-            pods: pods.items,
+            pods,
+            ignored,
         })
     }
 
@@ -221,42 +249,101 @@ impl Objects {
         })
     }
 
-    async fn members(
-        &self,
-        cluster: &Cluster,
-        services: &[Service],
-        hints: &Hints,
-    ) -> anyhow::Result<Vec<(Member, Connection)>> {
-        let mut next: Vec<(&Pod, u16)> = Vec::new();
-        for service in services {
-            for pod in route::selected(service, &self.pods).filter(|it| !route::is_proxy(it)) {
-                next.extend(route::targets(service, pod).map(|(_, target)| (pod, target)));
-            }
+    /// The Services whose addresses are in the configuration of a Service's pods, which may be proxies.
+    async fn behind(&self, cluster: &Cluster, service: &Service) -> Vec<Service> {
+        let Some((_, pod, _)) = route::targets(service, &self.pods).next() else {
+            return Vec::new();
+        };
+        let texts = material::read_without_secrets(cluster, pod).await;
+        let addresses = Addresses::of(&texts.unwrap_or_default());
+        let is_named = |it: &&Service| addresses.with_port().any(|host| address::names(host, it));
+        self.services.iter().filter(is_named).cloned().collect()
+    }
+}
+
+/// Asks ports, and then the peers that they name.
+struct Search<'a> {
+    cluster: &'a Cluster,
+    objects: &'a Objects,
+    hints: &'a Hints,
+    asked: BTreeSet<(String, u16)>,
+    found: Vec<(Member, Connection)>,
+    failed: Vec<(&'a Pod, u16, anyhow::Error)>,
+}
+
+impl<'a> Search<'a> {
+    const fn new(cluster: &'a Cluster, objects: &'a Objects, hints: &'a Hints) -> Self {
+        Self {
+            cluster,
+            objects,
+            hints,
+            asked: BTreeSet::new(),
+            found: Vec::new(),
+            failed: Vec::new(),
         }
-        let (mut asked, mut found) = (BTreeSet::new(), Vec::<(Member, Connection)>::new());
+    }
+
+    async fn follow(&mut self, services: &[Service]) {
+        let (cluster, objects, hints) = (self.cluster, self.objects, self.hints);
+        let mut next: Vec<(&'a Pod, u16)> = Vec::new();
+        for pod in &objects.pods {
+            let alone = std::slice::from_ref(pod);
+            let targets = services.iter().flat_map(|it| route::targets(it, alone));
+            next.extend(targets.map(|(.., target)| (pod, target)));
+        }
         while !next.is_empty() {
-            next.retain(|(pod, port)| asked.insert((pod.name_any(), *port)));
-            let asks = std::mem::take(&mut next).into_iter();
-            let asks = asks.map(|(pod, port)| Box::pin(Member::ask(cluster, pod, port, hints)));
-            let replies = stream::iter(asks).buffered(CONNECTS_AT_ONCE);
-            let replies: Vec<_> = replies.try_collect().await?;
-            for (member, connection) in replies.into_iter().flatten() {
-                next.extend(member.peers.iter().filter_map(|(host, port)| {
-                    let pod = self.pod_at(host)?;
-                    Some((pod, port.unwrap_or_else(|| member::sentinel_port(pod))))
-                }));
-                match found.iter().find(|(it, _)| it.run_id() == member.run_id()) {
-                    None => found.push((member, connection)),
-                    Some((same, _)) => ensure!(
-                        same.name() == member.name(),
-                        "pod/{} and pod/{} lead to the same server, so one is a proxy; name a Service of the servers or Sentinels",
-                        same.name(),
-                        member.name()
-                    ),
+            next.retain(|(pod, port)| self.asked.insert((pod.name_any(), *port)));
+            let ports = std::mem::take(&mut next);
+            let asks = ports.iter();
+            let asks = asks.map(|(pod, port)| Box::pin(Member::ask(cluster, pod, *port, hints)));
+            let replies: Vec<_> = stream::iter(asks)
+                .buffered(CONNECTS_AT_ONCE)
+                .collect()
+                .await;
+            for ((pod, port), reply) in ports.into_iter().zip(replies) {
+                match reply {
+                    Ok(Some((member, connection))) => {
+                        next.extend(member.peers.iter().filter_map(|(host, port)| {
+                            let pod = objects.pod_at(host)?;
+                            Some((pod, port.unwrap_or_else(|| member::sentinel_port(pod))))
+                        }));
+                        self.add(member, connection);
+                    }
+                    Ok(None) => {}
+                    Err(error) => self.failed.push((pod, port, error)),
                 }
             }
         }
-        Ok(found)
+    }
+
+    fn add(&mut self, member: Member, connection: Connection) {
+        if member.is_relayed {
+            return;
+        }
+        // A server that refuses CLIENT does not reveal a proxy on the same port. Proxies are not stateful.
+        let is_stateful = |it: &Member| route::workload(&it.pod).starts_with("StatefulSet/");
+        let mut found = self.found.iter_mut();
+        match found.find(|it| it.0.run_id() == member.run_id()) {
+            None => self.found.push((member, connection)),
+            Some(same) if is_stateful(&member) && !is_stateful(&same.0) => {
+                *same = (member, connection);
+            }
+            Some(_) => {}
+        }
+    }
+
+    /// A port that could not be surveyed is an error, unless it is a proxy's, whose pod need not have the password.
+    async fn finish(self) -> anyhow::Result<Vec<(Member, Connection)>> {
+        let members: Vec<&Member> = self.found.iter().map(|it| &it.0).collect();
+        for (pod, port, error) in self.failed {
+            if !matches!(
+                proxy::ask(self.cluster, pod, port, &members).await,
+                Answer::Member(..)
+            ) {
+                return Err(error);
+            }
+        }
+        Ok(self.found)
     }
 }
 

@@ -8,12 +8,15 @@
 use std::collections::BTreeMap;
 
 use crate::{
-    api::{Reason, access::HeldUser},
+    api::{
+        Reason,
+        access::{CLIENT_USER, HeldUser},
+    },
     controller::{
         client_access::user::UserDecision,
         observe::DataPod,
         plan::{
-            input::view::GroupView,
+            input::{credentials::CredentialsRequirements, view::GroupView},
             step::{Action, ServerCommand, Step},
         },
         state::{Outcomes, Setting},
@@ -87,7 +90,7 @@ pub fn settle(now: &GroupView<'_>, outcomes: &Outcomes) -> Users {
         in_file: in_file.collect(),
         steps: servers
             .iter()
-            .flat_map(|server| steps(server, desired, outcomes))
+            .flat_map(|server| steps(server, &now.desired.credentials, outcomes))
             .collect(),
         shortcoming: missing(desired)
             .or_else(|| refused(desired, &servers, outcomes))
@@ -136,9 +139,10 @@ fn with_passwords_of(desired: &ApplicationUser, former: &ApplicationUser) -> App
 /// What to tell one server.
 fn steps(
     server: &Server<'_>,
-    desired: &BTreeMap<String, UserDecision>,
+    credentials: &CredentialsRequirements,
     outcomes: &Outcomes,
 ) -> Vec<Step> {
+    let desired = &credentials.users;
     let Some(node) = server.pod.address() else {
         return Vec::new();
     };
@@ -165,13 +169,16 @@ fn steps(
         .held
         .keys()
         .filter(|name| !desired.contains_key(*name));
-    let deleted = gone.map(|name| {
-        let name = name.clone();
-        let why = format!("{pod} has ACL user {name}, which is not in the spec");
-        Step::new(
-            Action::Server(node, ServerCommand::DeleteUser { name }),
-            why,
-        )
+    let deleted = gone.cloned().filter_map(|name| {
+        let (why, command) = if name == CLIENT_USER {
+            let rights = credentials.clients.as_ref()?.unrestricted.clone();
+            let why = format!("{pod} restricts the user {name}, but the spec does not");
+            (why, ServerCommand::ResetClientRights { rights })
+        } else {
+            let why = format!("{pod} has ACL user {name}, which is not in the spec");
+            (why, ServerCommand::DeleteUser { name })
+        };
+        Some(Step::new(Action::Server(node, command), why))
     });
     told.chain(deleted).collect()
 }
@@ -195,8 +202,13 @@ fn refused(
             .filter(|server| !server.has(name, user))
             .filter_map(|server| Some((server, server.refusal(name, user, outcomes)?)));
         let (server, words) = refusals.next()?;
+        let field = if name == CLIENT_USER {
+            "spec.defaultUserPermissions".to_owned()
+        } else {
+            format!("spec.auth.users[{name}]")
+        };
         let message = format!(
-            "{} rejected the ACL rules of spec.auth.users[{name}] ({words}); correct them. Until \
+            "{} rejected the ACL rules of {field} ({words}); correct them. Until \
              then the user keeps its previous rules",
             server.pod.facts.name
         );

@@ -153,12 +153,15 @@ fn when_fenced(now: &GroupView<'_>, link: &Status) -> Progress {
     if let Some((_, why)) = excess_data(now) {
         return Progress::Waiting(why);
     }
-    let Some(fence) = &link.fence else {
-        return Progress::Waiting(AWAITS_FENCE.to_owned());
-    };
-    let end = Position {
+    // Every shard has the positions of all masters.
+    let mut stated = now.desired.master.follow.fenced_at.iter();
+    let stated = stated.find(|end| now.servers().any(|(_, it)| it.history.id == end.history));
+    let seen = link.fence.as_ref().map(|fence| Position {
         history: fence.history.clone(),
         offset: fence.offset,
+    });
+    let Some(end) = stated.cloned().or(seen) else {
+        return Progress::Waiting(AWAITS_FENCE.to_owned());
     };
     if now.servers().any(|(_, it)| has_reached(it, &end)) {
         Progress::Complete(Some(end))

@@ -36,6 +36,18 @@ pub struct AuthSpec {
     pub allow_config_get: bool,
 }
 
+/// A login that only the Dukes accept.
+#[derive(Clone, Debug, Deserialize, Eq, JsonSchema, PartialEq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct DukeUser {
+    /// User name: letters, digits and `-_.:@`. Clients that send only a password log in as `default`.
+    #[schemars(length(max = 64), regex(pattern = "^[A-Za-z0-9][-A-Za-z0-9_.:@]*$"))]
+    pub name: String,
+
+    /// The Secret with the user's passwords.
+    pub password_secret: PasswordSecret,
+}
+
 /// Whom Dukes tell where the master is.
 #[derive(Clone, Copy, Debug, Default, Deserialize, Eq, JsonSchema, PartialEq, Serialize)]
 pub enum Discovery {

@@ -59,6 +59,12 @@ pub struct StandbySpec {
     #[serde(default, skip_serializing_if = "is_default")]
     pub promote: Promote,
 
+    /// Where the source's writes ended, as `REPLICATION_ID:OFFSET` for each master. `WhenFenced` then waits for
+    /// that position, and does not check the source. Set it only while no client can write there.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 256))]
+    pub fenced_at: Vec<String>,
+
     /// Resources of the link pod, which connects the servers to the source.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub resources: Option<ResourceRequirements>,

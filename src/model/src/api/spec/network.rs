@@ -1,6 +1,6 @@
 //! What a spec may say of the network around a group.
 
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
+use k8s_openapi::{api::networking::v1::IPBlock, apimachinery::pkg::apis::meta::v1::LabelSelector};
 use kube::KubeSchema;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -61,6 +61,11 @@ pub struct NetworkPolicySpec {
     #[schemars(length(max = 32))]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub clients: Vec<ClientPods>,
+
+    /// IP ranges that may connect in addition to `clients`.
+    #[schemars(length(max = 32))]
+    #[serde(default, rename = "ipBlocks", skip_serializing_if = "Vec::is_empty")]
+    pub ip_blocks: Vec<IPBlock>,
 }
 
 /// Pods whose labels match, in namespaces whose labels match.

@@ -47,6 +47,7 @@ pub(super) fn resolve(
         failover_timeout_milliseconds: _,
         parallel_syncs: _,
         master_names: _,
+        users: _,
         image_pull_secrets: _,
         disruption_budget,
         pod_template: _,
@@ -107,6 +108,7 @@ pub(super) fn hashed(spec: &DukeSpec) -> DukeSpec {
         disruption_budget: DisruptionBudgetSpec { enabled: true },
         pod_template: spec.pod_template,
         master_names: spec.master_names,
+        users: Vec::new(),
         unknown: Map::new(),
     }
 }

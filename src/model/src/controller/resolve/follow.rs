@@ -73,6 +73,7 @@ pub(super) fn resolve(pipeline: &Pipeline, resolved: &mut Resolved, problems: &m
     resolved.follow = Request {
         origin,
         has_standby: spec.standby.is_some(),
+        fenced_at: positions(standby.map_or(&[], |it| &it.fenced_at), problems),
         read_only: spec.read_only,
         own_store,
         has_bootstrap: bootstrap.is_some(),
@@ -81,6 +82,16 @@ pub(super) fn resolve(pipeline: &Pipeline, resolved: &mut Resolved, problems: &m
     if spec.read_only {
         fence(&mut resolved.data);
     }
+}
+
+fn positions(texts: &[String], problems: &mut Problems) -> Vec<pipeline_mover_api::Position> {
+    let parsed: Result<_, _> = texts.iter().map(|it| it.parse()).collect();
+    parsed.unwrap_or_else(|_| {
+        let why =
+            "each entry must be master_replid:master_repl_offset, as INFO replication reports them";
+        problems.add("spec.standby.fencedAt", why);
+        Vec::new()
+    })
 }
 
 fn backup_link(pipeline: &Pipeline, resolved: &Resolved, has_restore: bool) -> Option<BackupLink> {

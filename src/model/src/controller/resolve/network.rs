@@ -18,7 +18,12 @@ pub(super) fn resolve(
     problems: &mut Problems,
 ) -> Option<NetworkAccess> {
     let NetworkingSpec {
-        network_policy: NetworkPolicySpec { enabled, clients },
+        network_policy:
+            NetworkPolicySpec {
+                enabled,
+                clients,
+                ip_blocks,
+            },
         cluster_domain: _,
         external: _,
         ip_families,
@@ -38,6 +43,17 @@ pub(super) fn resolve(
         let everybody = Some(LabelSelector::default());
         clients.push(NetworkPolicyPeer {
             pod_selector: everybody,
+            ..NetworkPolicyPeer::default()
+        });
+    }
+    for block in ip_blocks {
+        let mut ranges = block.except.iter().flatten().chain([&block.cidr]);
+        if let Some(range) = ranges.find(|it| it.parse::<ipnet::IpNet>().is_err()) {
+            let why = format!("{range:?} is not an IP range; write one such as 10.0.0.0/8");
+            problems.add("spec.networking.networkPolicy.ipBlocks", why);
+        }
+        clients.push(NetworkPolicyPeer {
+            ip_block: Some(block.clone()),
             ..NetworkPolicyPeer::default()
         });
     }

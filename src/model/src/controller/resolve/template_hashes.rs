@@ -12,7 +12,7 @@ use serde::Serialize;
 
 use super::{data, duke};
 use crate::{
-    api::{Discovery, Durability, Expose, Metadata, PipelineSpec, resolved::TemplateHashes},
+    api::{Durability, Expose, Metadata, PipelineSpec, resolved::TemplateHashes},
     render::hash,
 };
 
@@ -20,8 +20,9 @@ use crate::{
 pub(super) fn of(spec: &PipelineSpec, restarted_at: Option<&str>) -> TemplateHashes {
     let PipelineSpec {
         durability,
-        auth,
+        auth: _,
         no_password: _,
+        default_user_permissions: _,
         binding: _,
         backup: _,
         shard,
@@ -56,13 +57,13 @@ pub(super) fn of(spec: &PipelineSpec, restarted_at: Option<&str>) -> TemplateHas
             digest(&(inherited_metadata, hash))
         }
     });
-    let asks = auth.iter().any(|it| it.discovery == Discovery::Password);
     let is_exposed = (networking.external.iter()).any(|it| it.exposes(Expose::Sentinel));
     let is_synchronous = *durability == Some(Durability::Synchronous);
     let of_both = [("synchronous", is_synchronous), ("tls", tls.is_some())];
     let only_dukes = [
-        ("discovery", asks),
+        ("discovery", spec.dukes_need_login()),
         ("external", is_exposed),
+        ("logins", !spec.duke.users.is_empty()),
         ("manual", *automatic_failover == Some(false)),
         (
             "confirmed",

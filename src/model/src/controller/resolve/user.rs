@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::Problems;
 use crate::api::{
-    AuthSpec, PasswordSecret, UserChannels, UserCommands, UserKeys, UserSpec,
+    AuthSpec, DukeSpec, DukeUser, PasswordSecret, UserChannels, UserCommands, UserKeys, UserSpec,
     resolved::User,
     rights::{self, ONE_KIND, RESERVED_USERS},
 };
@@ -26,15 +26,9 @@ pub(super) fn resolve(auth: Option<&AuthSpec>, problems: &mut Problems) -> Vec<U
             replication,
         } = spec;
         let field = format!("spec.auth.users[{name}]");
-        check_name(name, &field, problems);
-        if !names.insert(name) {
-            problems.add(&field, "is listed twice; remove one entry");
-        }
-        if secret.is_empty() || keys.is_empty() {
-            problems.add(
-                format!("{field}.passwordSecret"),
-                "name and keys must not be empty; omit keys to use 'password'",
-            );
+        check_login((name, &spec.password_secret), &field, &mut names, problems);
+        if RESERVED_USERS.contains(&name.as_str()) {
+            problems.add(&field, "this name is reserved; choose another");
         }
         let granted = granted(spec, &field, problems);
         let added = if *replication {
@@ -55,14 +49,46 @@ pub(super) fn resolve(auth: Option<&AuthSpec>, problems: &mut Problems) -> Vec<U
     users.collect()
 }
 
-fn check_name(name: &str, field: &str, problems: &mut Problems) {
+/// The rules of the user `default`, if the spec restricts it.
+pub(super) fn default_rules(permissions: &str, problems: &mut Problems) -> Option<String> {
+    let rules: Vec<String> = permissions.split_whitespace().map(str::to_owned).collect();
+    (!rules.is_empty()).then(|| checked(&rules, "spec.defaultUserPermissions", problems))
+}
+
+pub(super) fn of_dukes(spec: &DukeSpec, problems: &mut Problems) -> Vec<DukeUser> {
+    let mut names = BTreeSet::new();
+    for user in &spec.users {
+        let field = format!("spec.duke.users[{}]", user.name);
+        let login = (user.name.as_str(), &user.password_secret);
+        check_login(login, &field, &mut names, problems);
+    }
+    if spec.replicas == 0 && !spec.users.is_empty() {
+        let why = "needs a Duke; remove it, or set spec.duke.replicas to 1";
+        problems.add("spec.duke.users", why);
+    }
+    spec.users.clone()
+}
+
+/// `names` are those of the earlier entries of the list.
+fn check_login<'a>(
+    (name, secret): (&'a str, &PasswordSecret),
+    field: &str,
+    names: &mut BTreeSet<&'a str>,
+    problems: &mut Problems,
+) {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_.:@".contains(c);
     let begins = name.starts_with(|c: char| c.is_ascii_alphanumeric());
     if !begins || !name.chars().all(is_plain) {
         problems.add(field, "name must contain only letters, digits and -_.:@");
     }
-    if RESERVED_USERS.contains(&name) {
-        problems.add(field, "this name is reserved; choose another");
+    if !names.insert(name) {
+        problems.add(field, "is listed twice; remove one entry");
+    }
+    if secret.name.is_empty() || secret.keys.is_empty() {
+        problems.add(
+            format!("{field}.passwordSecret"),
+            "name and keys must not be empty; omit keys to use 'password'",
+        );
     }
 }
 
@@ -86,7 +112,12 @@ fn granted(spec: &UserSpec, field: &str, problems: &mut Problems) -> String {
             .map(str::to_owned)
             .collect()
     };
-    for rule in &rules {
+    checked(&rules, field, problems)
+}
+
+/// Joins the rules, and reports those that no application may have.
+fn checked(rules: &[String], field: &str, problems: &mut Problems) -> String {
+    for rule in rules {
         if !rights::is_rule(rule) {
             problems.add(
                 field,
@@ -104,7 +135,7 @@ fn granted(spec: &UserSpec, field: &str, problems: &mut Problems) -> String {
             );
         }
     }
-    rights::confined(&rules)
+    rights::confined(rules)
 }
 
 /// The rules for typed fields. Servers refuse a pattern behind one that matches everything.
@@ -183,6 +214,31 @@ mod tests {
         ] {
             let users = resolved(&[user(&rest)]).unwrap();
             assert_eq!(users[0].rights, format!("{granted} {}", rights::bounds()));
+        }
+    }
+
+    #[test]
+    fn the_default_user_and_the_users_of_dukes_are_checked_alike() {
+        let login = |name: &str| json!({ "name": name, "passwordSecret": { "name": "watch" } });
+        let dukes = |users: Value| json!({ "duke": { "users": users } });
+        let rules = |rules: &str| json!({ "noPassword": true, "defaultUserPermissions": rules });
+        for (spec, words) in [
+            (rules("~* +@all -flushall"), ""),
+            (rules("+@all >secret"), "is not a command"),
+            (rules("+get +replicaof"), "replicaof is denied"),
+            (dukes(json!([login("default"), login("sentinel")])), ""),
+            (dukes(json!([login("a\nnopass")])), "must contain only"),
+            (dukes(json!([login("a"), login("a")])), "is listed twice"),
+            (
+                json!({ "pipeline": { "replicas": 1 }, "duke": { "replicas": 0, "users": [login("a")] } }),
+                "needs a Duke",
+            ),
+        ] {
+            let pipeline = crate::api::Pipeline::new("tea", serde_json::from_value(spec).unwrap());
+            let resolved = super::super::resolve(&pipeline, &super::super::Defaults::default());
+            let error = resolved.err().map(|it| it.to_string()).unwrap_or_default();
+            assert_eq!(error.is_empty(), words.is_empty(), "{error}");
+            assert!(error.contains(words), "{error}");
         }
     }
 

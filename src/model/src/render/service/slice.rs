@@ -117,13 +117,14 @@ pub fn slices(
 ) -> Slices {
     let names = &resolved.names;
     let make = |name: String, ports: &[(&str, u16)], pods: &[Endpoint]| {
-        hash::stamp(endpoint_slice(resolved, family, name, ports, pods))
-    };
-    let staying = |pods: &[Endpoint]| -> Vec<Endpoint> {
-        pods.iter()
-            .filter(|pod| !pod.terminating)
-            .cloned()
-            .collect()
+        hash::stamp(endpoint_slice(
+            resolved,
+            family,
+            &names.data(),
+            name,
+            ports,
+            pods,
+        ))
     };
     let exports = resolved.data.exporter.is_some();
     let redis = [
@@ -151,16 +152,38 @@ pub fn slices(
     }
 }
 
-fn endpoint_slice(
+/// Leads the `discoveryPort` of an additional Service to the Dukes. It has no effect until the Service has a port of that name.
+#[must_use]
+pub fn discovery(
     resolved: &Resolved,
     family: AddressFamily,
+    service: &str,
+    dukes: &[Endpoint],
+) -> EndpointSlice {
+    let name = resolved.names.additional_slice(service);
+    let ports = [(service::DUKE, DUKE_PORT)];
+    let dukes = staying(dukes);
+    hash::stamp(endpoint_slice(
+        resolved, family, service, name, &ports, &dukes,
+    ))
+}
+
+fn staying(pods: &[Endpoint]) -> Vec<Endpoint> {
+    let staying = pods.iter().filter(|pod| !pod.terminating);
+    staying.cloned().collect()
+}
+
+pub(super) fn endpoint_slice(
+    resolved: &Resolved,
+    family: AddressFamily,
+    service: &str,
     name: String,
     ports: &[(&str, u16)],
     pods: &[Endpoint],
 ) -> EndpointSlice {
     let mut metadata: ObjectMeta = metadata(resolved, Component::Data, name);
     let labels = metadata.labels.get_or_insert_default();
-    labels.insert(label::SERVICE_NAME.to_owned(), resolved.names.data());
+    labels.insert(label::SERVICE_NAME.to_owned(), service.to_owned());
     labels.insert(label::SLICE_MANAGER.to_owned(), FIELD_MANAGER.to_owned());
     let mut pods: Vec<&Endpoint> = pods.iter().collect();
     pods.sort_by(|left, right| left.pod.cmp(&right.pod));

@@ -43,7 +43,8 @@ pub(crate) enum Output {
     Values,
 }
 
-#[derive(Args, Clone, Debug, Eq, PartialEq)]
+#[derive(Args, Clone, Debug, Default, Eq, PartialEq)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a command-line flag")]
 pub(crate) struct MigrateArguments {
     /// A Service of the old deployment, as service/NAME.
     #[arg(value_hint = ValueHint::Other)]
@@ -56,9 +57,12 @@ pub(crate) struct MigrateArguments {
     /// Print the plan and change nothing.
     #[arg(long, conflicts_with = "undo")]
     pub(crate) dry_run: bool,
-    /// Return to the old deployment. After the cut-over, this gives up the writes since then.
+    /// Return to the old deployment, with all writes since the move.
     #[arg(long)]
     pub(crate) undo: bool,
+    /// Return without copying the data back. The writes since the move are lost.
+    #[arg(long, requires = "undo")]
+    pub(crate) discard_writes: bool,
     /// Skip the confirmation.
     #[arg(long)]
     pub(crate) yes: bool,

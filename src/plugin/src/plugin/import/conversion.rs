@@ -3,13 +3,15 @@
 //! Source paths start at the source's root, and target paths at the Pipeline's `spec`. A *pattern*
 //! is the end of a source path, optionally with `=VALUE`. Lists of patterns are space-separated.
 
+use std::collections::BTreeMap;
+
 use k8s_openapi::api::core::v1::PodSpec;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 use super::{omission::Omissions, tree};
 use crate::{
-    api::{GROUP, PipelineSpec},
+    api::{GROUP, PipelineSpec, label::Component},
     kubernetes::decode::Decode as _,
 };
 
@@ -61,6 +63,8 @@ pub(super) struct Conversion {
     pub(super) fits_default_memory: bool,
     /// Whether the source has a setting for logins that could not be converted.
     pub(super) may_need_login: bool,
+    /// The labels of a running source's pods, each with the kind of pod that replaces it.
+    pub(super) old_pods: Vec<(Component, BTreeMap<String, String>)>,
     spec: Value,
     pub(super) endpoints: Endpoints,
     pub(super) omitted: Omissions,
@@ -82,6 +86,7 @@ impl Conversion {
             is_measured: false,
             fits_default_memory: false,
             may_need_login: false,
+            old_pods: Vec::new(),
             spec: json!({}),
             endpoints: Endpoints::default(),
             omitted: Omissions::default(),

@@ -1,6 +1,11 @@
 //! Converts scheduling rules. Selectors that match the old pods must not be copied: they would keep
 //! the new pods away from the old ones instead of from each other.
 
+use std::collections::BTreeMap;
+
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
+use kube::core::{Selector, SelectorExt as _};
+use serde::Deserialize as _;
 use serde_json::{Value, json};
 
 use super::{
@@ -71,7 +76,7 @@ pub(super) fn affinity(job: &mut Conversion, from: &str, pods: Component) {
             } else {
                 "podAffinityTerm.labelSelector"
             };
-            let selected = tree::get(&rule, selector).and_then(|it| old_pods(it, &name));
+            let selected = tree::get(&rule, selector).and_then(|it| old_pods(job, it, pods));
             if selected.is_none() {
                 kept.push(rule);
             } else if kind == "podAffinity" || selected != Some(pods) {
@@ -105,8 +110,21 @@ pub(super) fn affinity(job: &mut Conversion, from: &str, pods: Component) {
     }
 }
 
-/// Which of the old pods a selector refers to, judging by the names in it.
-fn old_pods(selector: &Value, name: &str) -> Option<Component> {
+pub(super) fn selects(selector: Option<&LabelSelector>, labels: &BTreeMap<String, String>) -> bool {
+    Selector::try_from(selector.cloned().unwrap_or_default()).is_ok_and(|it| it.matches(labels))
+}
+
+/// Which of the old pods a selector refers to, preferring the `own` kind. If their labels are unknown, the names in it decide.
+fn old_pods(job: &Conversion, selector: &Value, own: Component) -> Option<Component> {
+    if !job.old_pods.is_empty() {
+        let selector = LabelSelector::deserialize(selector).ok()?;
+        let selected = job
+            .old_pods
+            .iter()
+            .filter(|(_, labels)| selects(Some(&selector), labels));
+        return selected.map(|(kind, _)| *kind).max_by_key(|it| *it == own);
+    }
+    let name = job.metadata["name"].as_str().unwrap_or_default();
     let text = selector.to_string();
     if text.contains("sentinel") {
         return Some(Component::Duke);

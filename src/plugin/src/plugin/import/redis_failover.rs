@@ -19,7 +19,7 @@ const UNNEEDED: &str = "redis.port=6379 sentinel.port=26379 dnsPolicy=ClusterFir
 const UNSUPPORTED: &[(&str, &str)] = &[
     (
         "customCommandRenames",
-        "commands cannot be renamed; restrict clients with spec.auth.users",
+        "commands cannot be renamed; deny them in spec.defaultUserPermissions",
     ),
     (
         "shutdownConfigMap",

@@ -43,7 +43,7 @@ const UNSUPPORTED: &[(&str, &str)] = &[
     ("sysctlImage", "set sysctls on the nodes or in podTemplate"),
     (
         "sentinel.auth sentinel.password sentinel.existingSecret",
-        "Dukes cannot have a separate password; see spec.auth.discovery",
+        "add the Sentinels' login to spec.duke.users",
     ),
     (
         "sentinel.customConfig",

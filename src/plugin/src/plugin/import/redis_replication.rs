@@ -192,7 +192,7 @@ fn sentinel(job: &mut Conversion) {
         } else {
             job.omit(
                 "spec.sentinel.redisSecret",
-                "Dukes cannot have a separate password; see spec.auth.discovery",
+                "add the Sentinels' login to spec.duke.users",
             );
         }
     }

@@ -4,23 +4,20 @@ use std::{collections::BTreeMap, fmt};
 
 use anyhow::ensure;
 use jiff::Timestamp;
-use k8s_openapi::api::core::v1::Toleration;
 use serde_json::json;
 
 use super::{conversion::Conversion, server, shards};
 use crate::{
-    api::{MASTER_NAME, ServiceTarget, defaults, image, quantity, share},
+    api::{MASTER_NAME, defaults, image, quantity, share},
     plugin::{
         arguments::source::Choices,
-        survey::{
-            Survey,
-            member::{Member, Role},
-        },
+        survey::{Survey, member::Role},
     },
 };
 
 mod directives;
 mod logins;
+mod pods;
 mod policies;
 mod tls;
 
@@ -28,6 +25,14 @@ mod tls;
 const OFFICIAL: [&str; 3] = ["library/redis", "valkey/valkey", "valkey/valkey-bundle"];
 /// The modules that Redis 8 and Valkey 9.1 have built in.
 const BUILT_IN: [&str; 2] = ["lua", "vectorset"];
+
+/// The memory limit of a new group, in bytes.
+const DEFAULT_LIMIT: u64 = 512 << 20;
+/// The step of a memory request that is derived from the data, in bytes.
+const REQUEST_STEP: u64 = 64 << 20;
+/// By what factor the PVCs of a group without a memory limit may grow.
+const VOLUME_GROWTH: u64 = 16;
+const LIMIT: &str = "pipeline.resources.limits.memory";
 
 /// A Secret that the result refers to, because the source keeps the same content in a form that a Pipeline cannot read.
 pub(in crate::plugin) struct NewSecret {
@@ -87,15 +92,16 @@ pub(super) fn convert(
     topology(&mut job, survey);
     image(&mut job, source);
     directives::convert(&mut job, source);
-    let limit = memory(&mut job, source)?;
-    storage(&mut job, survey, limit);
-    placement(&mut job, survey.master());
+    pods::convert(&mut job, survey);
+    let size = memory(&mut job, source)?;
+    storage(&mut job, survey, size);
     addresses(&mut job, survey);
     if request.follow {
-        let entries = survey.routes.iter().filter(|it| it.obstacle.is_none());
-        let entries = entries
-            .filter(|it| job.shards.is_none() || it.entry.target != ServiceTarget::Discovery);
-        let entries: Vec<_> = entries.map(|it| &it.entry).collect();
+        let entries = survey
+            .routes
+            .iter()
+            .map(|it| it.entry_for(job.shards.is_some()));
+        let entries: Vec<_> = entries.flatten().collect();
         job.set("services.additional", json!(entries));
     }
     logins::convert(&mut job, source, request.follow, &mut needs);
@@ -175,22 +181,32 @@ fn is_cache(job: &Conversion) -> bool {
     policy.is_some_and(|it| it.as_str().is_some_and(|it| it.starts_with("allkeys-")))
 }
 
-/// Returns the limit.
+/// Gives the group room for all that the source would have accepted. Returns the limit, or without one the size to plan for.
 fn memory(job: &mut Conversion, source: Running<'_>) -> anyhow::Result<u64> {
     let master = source.survey.master();
     let resources = master.container().and_then(|it| it.resources.clone());
     let resources = resources.unwrap_or_default();
+    let own_limit = quantity::memory(resources.limits.as_ref());
+    let own_request = quantity::memory(resources.requests.as_ref());
     let image = job.result("pipeline.image").and_then(|it| it.as_str());
     let is_paced = !image.is_some_and(image::may_hang_clients);
-    let (data, max_memory) = (master.dataset(), master.info.number("maxmemory"));
+    let masters = source.survey.with_role(Role::Master);
+    let bound = masters
+        .map(|it| it.info.number("maxmemory"))
+        .max()
+        .filter(|it| *it > 0);
+    let data = master.dataset();
+    // Without `maxmemory`, a server accepts writes until it is killed at its limit.
+    let held = bound.or(own_limit);
+    let mut advised = share::limit_holding(held.unwrap_or(0).max(data), is_paced);
     // A server that evicts keys is meant to be full.
-    let is_bounded = max_memory > 0 && master.info.text("maxmemory_policy") != "noeviction";
-    let mut advised = share::limit_holding(max_memory.max(data), is_paced);
-    if !is_bounded {
+    if bound.is_none() || master.info.text("maxmemory_policy") == "noeviction" {
         advised = advised.max(share::limit_for(data, is_paced));
     }
-    let own = quantity::memory(resources.limits.as_ref()).unwrap_or(0);
-    let limit = source.choices.memory.unwrap_or_else(|| advised.max(own));
+    let least = own_limit
+        .unwrap_or(0)
+        .max(if bound.is_none() { DEFAULT_LIMIT } else { 0 });
+    let limit = source.choices.memory.unwrap_or_else(|| advised.max(least));
     let room = share::max_memory(limit, is_paced) - limit / 32;
     ensure!(
         room >= data,
@@ -201,15 +217,30 @@ fn memory(job: &mut Conversion, source: Running<'_>) -> anyhow::Result<u64> {
         data.div_ceil(1 << 20),
         share::quantity(advised)
     );
-    let cpu = resources.requests.and_then(|mut it| it.remove("cpu"));
-    let (cpu, size) = (
-        cpu.map_or_else(|| "50m".to_owned(), |it| it.0),
-        share::quantity(limit),
-    );
-    job.set(
-        "pipeline.resources",
-        json!({ "requests": { "cpu": cpu, "memory": size }, "limits": { "memory": size } }),
-    );
+    let request = own_request.unwrap_or_else(|| data.max(1).next_multiple_of(REQUEST_STEP));
+    let request = share::quantity(source.choices.memory.unwrap_or(request));
+    job.set("pipeline.resources.requests.memory", request.as_str());
+    if job.result("pipeline.resources.requests.cpu").is_none() {
+        job.set("pipeline.resources.requests.cpu", "50m");
+    }
+    let is_unlimited = held.is_none() && source.choices.memory.is_none();
+    let (size, room) = (share::quantity(limit), room >> 20);
+    if is_unlimited {
+        let why = format!(
+            "the group has no memory limit, like its source, so only its node bounds it. It requests {request}; \
+             to set a limit, pass --memory"
+        );
+        job.omit("memory", why);
+        return Ok(limit);
+    }
+    job.set(LIMIT, size.as_str());
+    if own_limit != Some(limit) && source.choices.memory.is_none() {
+        let own = own_limit.map_or_else(|| "none".to_owned(), share::quantity);
+        let why = format!(
+            "the limit is {size} instead of {own}, which holds {room} MiB of data and leaves room for forks. The request is {request}"
+        );
+        job.omit("memory", why);
+    }
     Ok(limit)
 }
 
@@ -229,10 +260,18 @@ fn storage(job: &mut Conversion, survey: &Survey, limit: u64) {
     let requests = claim.and_then(|it| it.resources.as_ref()?.requests.as_ref());
     let own = requests.and_then(|it| quantity::bytes(it.get("storage")?));
     let size = own.unwrap_or(0).max(defaults::volume_for(limit));
-    job.set(
-        "pipeline.storage.size",
-        share::quantity(size.next_multiple_of(1 << 30)),
-    );
+    let size = size.next_multiple_of(1 << 30);
+    job.set("pipeline.storage.size", share::quantity(size));
+    if job.result(LIMIT).is_none() {
+        // Otherwise the AOF would bound the data in place of the memory.
+        let most = share::quantity(size * VOLUME_GROWTH);
+        job.set("maintenance.growTo.storage", most.as_str());
+        let why = format!(
+            "each PVC has {}, and grows up to {most} if its storage class allows that. A full one refuses writes",
+            share::quantity(size)
+        );
+        job.omit("storage", why);
+    }
     let class = claim.and_then(|it| it.storage_class_name.clone());
     job.set(
         "pipeline.storage.storageClassName",
@@ -243,47 +282,12 @@ fn storage(job: &mut Conversion, survey: &Survey, limit: u64) {
     }
 }
 
-fn placement(job: &mut Conversion, master: &Member) {
-    let spec = master.pod.spec.clone().unwrap_or_default();
-    let mut tolerations: Vec<Toleration> = spec.tolerations.unwrap_or_default();
-    // The API server adds these to every pod.
-    tolerations.retain(|it| {
-        !it.key
-            .iter()
-            .any(|key| key.starts_with("node.kubernetes.io/"))
-    });
-    if !tolerations.is_empty() {
-        job.set("tolerations", json!(tolerations));
-    }
-    job.set(
-        "nodeAffinity",
-        json!(spec.affinity.and_then(|it| it.node_affinity)),
-    );
-    for section in ["pipeline", "duke"] {
-        job.set(
-            &format!("{section}.imagePullSecrets"),
-            json!(spec.image_pull_secrets),
-        );
-        job.set(
-            &format!("{section}.podTemplate.spec.nodeSelector"),
-            json!(spec.node_selector),
-        );
-    }
-    let images = spec.containers.iter().filter_map(|it| it.image.as_deref());
-    if images.into_iter().any(|it| it.contains("exporter")) {
-        job.omit(
-            "exporter",
-            "not copied; to keep its metrics, set spec.pipeline.exporter.enabled",
-        );
-    }
-}
-
 /// A Service survives a restart of the source's pod, and is preferred to the pod's address.
 fn addresses(job: &mut Conversion, survey: &Survey) {
-    let address = |target, role| {
+    let address = |role| {
         let mut routes = survey.routes.iter();
-        let route = routes.find(|it| it.entry.target == target && it.is_exact);
-        route.map(|it| it.address.clone()).or_else(|| {
+        let route = routes.find_map(|it| it.address(role, survey.master().is_cluster()));
+        route.or_else(|| {
             let member = survey.with_role(role).next()?;
             let ip = member.pod.status.as_ref()?.pod_ip.as_ref()?.parse().ok()?;
             Some(std::net::SocketAddr::new(ip, member.port.0).to_string())
@@ -291,12 +295,12 @@ fn addresses(job: &mut Conversion, survey: &Survey) {
     };
     let sentinel = survey.with_role(Role::Sentinel).next();
     job.endpoints.source = if let Some(sentinel) = sentinel {
-        let addresses = [address(ServiceTarget::Discovery, Role::Sentinel)];
+        let addresses = [address(Role::Sentinel)];
         json!({ "sentinel": { "addresses": addresses, "masterName": sentinel.master_name } })
     } else {
-        let replica = address(ServiceTarget::Replicas, Role::Replica);
+        let replica = address(Role::Replica);
         json!({
-            "address": address(ServiceTarget::Master, Role::Master),
+            "address": address(Role::Master),
             "replicaAddress": replica.filter(|_| !survey.master().is_cluster()),
         })
     };

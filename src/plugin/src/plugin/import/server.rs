@@ -11,8 +11,8 @@ use crate::api::{MASTER_NAME, image, rule::DUKE_REPLICAS_MAX};
 
 pub(super) const PASSWORD: &str = "a new password is generated in the Secret pipeline-<NAME>-auth; to keep yours, put it in a \
                                    Secret and set spec.auth.secret";
-pub(super) const COMMANDS: &str = "the default user can run all data commands, including FLUSHALL and FLUSHDB; restrict clients \
-                                   with spec.auth.users";
+pub(super) const COMMANDS: &str = "the default user can run all data commands, including FLUSHALL and FLUSHDB; restrict it \
+                                   with spec.defaultUserPermissions";
 pub(super) const EXPOSED: &str =
     "these Service options are not converted; see spec.services and spec.networking.external";
 pub(super) const VERSION_UNKNOWN: &str =

@@ -28,9 +28,7 @@ pub(super) fn write(stated: &Pipeline, shards: Option<i32>) -> anyhow::Result<St
         Some(share::quantity(bytes.try_into().ok()?))
     };
     let memory = size("pipeline.resources.limits.memory");
-    let memory = memory.context(
-        "the chart always sets a memory limit, but the source has none; choose one with --memory",
-    )?;
+    let memory = memory.unwrap_or_else(|| "unlimited".to_owned());
     let mut values = json!({ "fullnameOverride": stated.metadata.name, "memory": memory });
     let mut drop = |path: &str, value: Option<Value>| {
         let is_implied =

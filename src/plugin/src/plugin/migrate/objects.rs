@@ -3,15 +3,25 @@
 use anyhow::{Context as _, bail};
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Secret};
 use kube::{
-    Resource as _, ResourceExt as _,
-    api::{DeleteParams, ListParams, ObjectMeta, PostParams},
+    Resource as _,
+    api::{DeleteParams, ObjectMeta, PostParams},
 };
-use serde_json::json;
 use tokio::time::{sleep, timeout};
 
-use super::{helm, plan::Plan, record::Record, secrets};
+use super::{
+    helm,
+    inventory::claims,
+    plan::Plan,
+    record::Record,
+    secrets,
+    switchover::{
+        job,
+        script::{Script, Transfer},
+    },
+    workloads,
+};
 use crate::{
-    api::{ShardedPipeline, label, shard},
+    api::ShardedPipeline,
     plugin::{
         cluster::Cluster,
         edit,
@@ -23,7 +33,22 @@ use crate::{
 
 /// Has the API server check every write of [`create`].
 pub(super) async fn check(cluster: &Cluster, plan: &Plan) -> anyhow::Result<()> {
-    helm::check(cluster, &plan.record).await?;
+    let record = &plan.record;
+    helm::check(cluster, record).await?;
+    let script = Script {
+        group: plan.group.name(),
+        is_return: false,
+        transfer: Transfer::Replication,
+        from: Vec::new(),
+        to: Vec::new(),
+        services: record.services.clone(),
+        probes: Vec::new(),
+        dukes: Vec::new(),
+        changes: workloads::stop(&record.workloads, &record.old_pods(cluster).await?),
+        master_name: None,
+        client_login: Vec::new(),
+    };
+    Box::pin(job::check(cluster, &script)).await?;
     if !plan.record.has_created_group {
         return Ok(());
     }
@@ -39,8 +64,7 @@ pub(super) async fn check(cluster: &Cluster, plan: &Plan) -> anyhow::Result<()> 
 /// Returns the standby, with the record.
 pub(super) async fn create(cluster: &Cluster, plan: &Plan) -> anyhow::Result<Group> {
     if !plan.record.has_created_group {
-        let patch = json!({ "metadata": { "annotations": plan.record.annotation() } });
-        let group = plan.group.patch(cluster, patch).await?;
+        let group = plan.record.save(cluster, &plan.group).await?;
         return crate::plugin::promote::service::list(cluster, &group, &plan.record.entries).await;
     }
     let group = Box::pin(write(cluster, plan, false)).await?;
@@ -92,26 +116,8 @@ async fn write(cluster: &Cluster, plan: &Plan, dry_run: bool) -> anyhow::Result<
     Ok(group)
 }
 
-async fn claims(cluster: &Cluster, group: &Group) -> anyhow::Result<Vec<String>> {
-    let mut names = vec![group.name()];
-    if group.is_sharded() {
-        names = (0..shard::SHARDS_MAX)
-            .map(|it| shard::name(&names[0], it))
-            .collect();
-    }
-    let own =
-        ListParams::default().labels(&format!("{} in ({})", label::PIPELINE, names.join(",")));
-    let found = cluster
-        .api::<PersistentVolumeClaim>()
-        .list_metadata(&own)
-        .await;
-    let found = found.context("listing PVCs")?.items.into_iter();
-    let found = found.filter(|it| it.metadata.deletion_timestamp.is_none());
-    Ok(found.map(|it| it.name_any()).collect())
-}
-
 /// Deletes the group, and waits until its pods are gone. Its PVCs remain.
-pub(super) async fn delete(cluster: &Cluster, group: &Group) -> anyhow::Result<()> {
+async fn delete(cluster: &Cluster, group: &Group) -> anyhow::Result<()> {
     let (name, parameters) = (group.name(), DeleteParams::foreground());
     let deleted = if group.is_sharded() {
         cluster

@@ -7,9 +7,9 @@ use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Service;
 use kube::ResourceExt as _;
 
-use super::{helm, record::Record, secrets, source};
+use super::{gitops, helm, record::Record, secrets, source, workloads};
 use crate::{
-    api::{ServiceTarget, quantity, share},
+    api::{quantity, share},
     plugin::{
         arguments::source::MigrateArguments,
         cluster::Cluster,
@@ -19,13 +19,6 @@ use crate::{
         survey::{self, Survey, member::Role, route},
     },
 };
-
-/// The beginnings of the labels and annotations by which Argo CD and Flux track an object.
-const GITOPS: [&str; 3] = [
-    "argocd.argoproj.io/",
-    "helm.toolkit.fluxcd.io/",
-    "kustomize.toolkit.fluxcd.io/",
-];
 
 #[derive(Debug)]
 pub(super) struct Plan {
@@ -57,12 +50,28 @@ impl Plan {
             None => new_standby(&survey, arguments)?,
         };
         secrets::drop_existing(cluster, &mut secrets).await?;
-        // A restart would lift the fence for the clients that stay with the old pods.
-        let stops_workloads =
-            survey.announces_pods() || survey.routes.iter().any(|it| it.obstacle.is_some());
+        let stranded = survey.stranded(group.is_sharded());
+        ensure!(
+            stranded.is_empty(),
+            "clients would lose their server:\n  {}",
+            stranded.join("\n  ")
+        );
+        let members = survey.members.iter().map(|it| it.pod.clone());
+        let pods: Vec<_> = members.chain(survey.proxies.iter().cloned()).collect();
+        let (workloads, objects): (Vec<_>, Vec<_>) = Box::pin(workloads::of(cluster, &pods))
+            .await?
+            .into_iter()
+            .unzip();
+        let services = survey.routes.iter().map(|it| &it.service.metadata);
+        let tracked: Vec<_> = services
+            .chain(objects.iter().map(|it| &it.metadata))
+            .collect();
+        Box::pin(gitops::check(cluster, &tracked)).await?;
+        let master = survey.master();
         let mut record = Record {
-            workloads: Box::pin(source::workloads(cluster, &survey, stops_workloads)).await?,
-            stops_workloads,
+            workloads,
+            master: Some(master.name()),
+            version: Some(Record::version_of(master)),
             has_claims: survey.claim.is_some(),
             directives: source::directives(&survey),
             release: helm::release_of(service),
@@ -72,6 +81,12 @@ impl Plan {
         };
         notes.extend(add_services(&mut record, &survey, &group)?);
         notes.extend(fork_warning(&survey));
+        notes.extend(record.obstacle_to_return(&group).map(|why| {
+            format!("you cannot go back without losing the writes since the move, because {why}")
+        }));
+        notes.extend((!source::can_pause(master)).then(|| {
+            "Redis before 6.2 cannot pause writes, so they fail during the switchover".to_owned()
+        }));
         let losses = Box::pin(service::check(cluster, &group, &record.entries)).await?;
         notes.extend(losses);
         Ok(Self {
@@ -85,6 +100,17 @@ impl Plan {
 }
 
 fn check_source(survey: &Survey) -> anyhow::Result<()> {
+    let mut bare = survey
+        .members
+        .iter()
+        .filter(|it| workloads::owner(&it.pod).is_none());
+    if let Some(member) = bare.next().filter(|_| survey.announces_pods()) {
+        bail!(
+            "no Deployment or StatefulSet runs pod/{}, so the command cannot stop it, although clients know its address; use \
+             import --follow and promote",
+            member.name()
+        );
+    }
     for member in survey.members.iter().filter(|it| it.role != Role::Sentinel) {
         let pod = member.name();
         let mut replication = ["PSYNC", "REPLCONF"]
@@ -96,9 +122,10 @@ fn check_source(survey: &Survey) -> anyhow::Result<()> {
                  Otherwise stop the writers, and restore an RDB file with spec.bootstrap.rdb"
             );
         }
-        if let Some(refusal) = member.refused.get("CONFIG") {
+        let mut fencing = ["CONFIG", "CLIENT"].iter();
+        if let Some((name, refusal)) = fencing.find_map(|it| member.refused.get_key_value(it)) {
             bail!(
-                "pod/{pod} refuses CONFIG ({refusal}), so it cannot be fenced and writes could be lost; allow CONFIG, or name a user \
+                "pod/{pod} refuses {name} ({refusal}), so it cannot be fenced and writes could be lost; allow {name}, or name a user \
                  that may run it with --user. Otherwise create a standby with import --follow, stop the writers and use promote --force"
             );
         }
@@ -180,24 +207,16 @@ fn add_services(
     let mut notes = Vec::new();
     for route in &survey.routes {
         let name = &route.entry.name;
-        let is_unserved = group.is_sharded() && route.entry.target == ServiceTarget::Discovery;
-        match route
+        let why = route
             .obstacle
-            .or_else(|| is_unserved.then_some("Sentinel clients cannot use shards"))
-        {
-            Some(why) if *name == survey.service => bail!(
+            .unwrap_or("Sentinel clients cannot use shards");
+        match route.entry_for(group.is_sharded()) {
+            Some(entry) => record.add_service(&route.service, entry),
+            None if *name == survey.service => bail!(
                 "service/{name} cannot be taken over, because {why}; name another Service of these pods, or create a ClusterIP \
                  Service for them and move the applications to it first"
             ),
-            Some(why) => notes.push(format!(
-                "service/{name} is not taken over, because {why}. Its clients need a new address"
-            )),
-            None => record.add_service(&route.service, route.entry.clone()),
-        }
-        if route.obstacle.is_none() && route::is_headless(&route.service) {
-            notes.push(format!(
-                "service/{name} is headless: its clients return when their DNS caches expire, and pod names below it stop resolving"
-            ));
+            None => notes.push(format!("service/{name} is not taken over, because {why}")),
         }
     }
     ensure!(
@@ -205,11 +224,6 @@ fn add_services(
         "service/{} does not lead to the servers directly; name a Service of their pods",
         survey.service
     );
-    let services = survey.routes.iter().map(|it| &it.service);
-    let mut keys = services.flat_map(|it| it.labels().keys().chain(it.annotations().keys()));
-    if keys.any(|key| GITOPS.iter().any(|it| key.starts_with(it))) {
-        notes.push("Argo CD or Flux manages the old Services. Suspend its sync until you have removed them from Git".to_owned());
-    }
     Ok(notes)
 }
 
@@ -288,30 +302,21 @@ impl fmt::Display for Plan {
         steps.extend(record.release.iter().map(|it| {
             format!("Remove the Services and the group's Secrets from the Helm release {it}, so that Helm cannot revert or delete them.")
         }));
-        steps.push(
-            "Fence the source, and promote the standby. Writes fail for a few seconds.".to_owned(),
-        );
         let services = record
             .entries
             .iter()
             .map(|it| format!("service/{} ({:?})", it.name, it.target));
         steps.push(format!(
-            "Take over {}.",
+            "Pause writes for about a second, promote the standby, and take over {}.",
             services.collect::<Vec<_>>().join(", ")
         ));
-        steps.push(if record.stops_workloads {
-            format!(
-                "Scale {} to zero, because clients can reach its pods by other addresses. {}",
-                record.workload_names(),
-                if record.has_claims {
-                    "Its PVCs keep the old data."
-                } else {
-                    "It has no PVCs, so you cannot go back afterwards."
-                }
-            )
+        steps.push(if record.workloads.is_empty() {
+            "Close the old servers to clients.".to_owned()
         } else {
-            "Disconnect the clients of the old servers, which keep running with their data."
-                .to_owned()
+            format!(
+                "Scale {} to zero. Any PVCs remain.",
+                record.workload_names()
+            )
         });
         writeln!(f, "{}\n", self.summary)?;
         for (step, number) in steps.iter().zip(1..) {

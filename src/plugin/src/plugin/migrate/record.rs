@@ -1,17 +1,26 @@
 //! The annotation with which a group remembers what it was moved from. It is written before anything else changes.
 
-use std::{collections::BTreeMap, fmt};
+use std::{collections::BTreeMap, net::SocketAddr};
 
 use anyhow::Context as _;
-use k8s_openapi::api::core::v1::Service;
+use k8s_openapi::api::core::v1::{Pod, Service};
 use kube::{ResourceExt as _, api::ListParams};
+use pipeline_mover_api::RdbFormat;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use super::workloads::{self, Workload};
 use crate::{
-    api::{AdditionalService, ShardedPipeline, label},
+    api::{
+        AdditionalService, DUKE_PORT, REDIS_PORT, REDIS_TLS_PORT, ServiceTarget, ShardedPipeline,
+        label,
+    },
     kubernetes::decode::Decode as _,
-    plugin::{cluster::Cluster, promote::standby::Group},
+    plugin::{
+        cluster::Cluster,
+        promote::standby::Group,
+        survey::{self, member::Member},
+    },
 };
 
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
@@ -24,8 +33,10 @@ pub(super) struct Record {
     pub(super) entries: Vec<AdditionalService>,
     /// What runs the old pods.
     pub(super) workloads: Vec<Workload>,
-    /// Whether the workloads are scaled to zero, because clients can reach their pods without these Services.
-    pub(super) stops_workloads: bool,
+    /// The pod of the old master.
+    pub(super) master: Option<String>,
+    /// The old servers' product and version, as an image such as `redis:7.2.4`.
+    pub(super) version: Option<String>,
     /// Whether the old servers keep their data on PVCs.
     pub(super) has_claims: bool,
     /// The directives that the move changes, by the old server's pod.
@@ -34,22 +45,10 @@ pub(super) struct Record {
     pub(super) release: Option<String>,
     pub(super) has_created_group: bool,
     pub(super) created_secrets: Vec<String>,
+    /// Whether the source has resumed its writes although the group's promotion had begun.
+    pub(super) is_stale: bool,
     pub(super) is_finished: bool,
     pub(super) is_undoing: bool,
-}
-
-#[derive(Clone, Debug, Deserialize, Eq, Ord, PartialEq, PartialOrd, Serialize)]
-pub(super) struct Workload {
-    /// A kind of the API group `apps`.
-    pub(super) kind: String,
-    pub(super) name: String,
-    pub(super) replicas: i64,
-}
-
-impl fmt::Display for Workload {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}/{}", self.kind.to_lowercase(), self.name)
-    }
 }
 
 impl Record {
@@ -80,6 +79,86 @@ impl Record {
 
     pub(super) fn annotation(&self) -> BTreeMap<String, String> {
         [(label::MIGRATION.to_owned(), json!(self).to_string())].into()
+    }
+
+    pub(super) async fn save(&self, cluster: &Cluster, group: &Group) -> anyhow::Result<Group> {
+        let patch = json!({ "metadata": { "annotations": self.annotation() } });
+        group.patch(cluster, patch).await
+    }
+
+    /// How many of the Services lead to the group.
+    pub(super) async fn switched(&self, cluster: &Cluster) -> anyhow::Result<usize> {
+        let mut count = 0;
+        for entry in &self.entries {
+            let (name, api) = (&entry.name, cluster.api::<Service>());
+            let service = api.get_opt(name).await.context("reading the Services")?;
+            let service = service.with_context(|| {
+                format!(
+                    "service/{name} is missing; list it in the group's services.additional again"
+                )
+            })?;
+            count += usize::from(survey::group_of(&service).is_some());
+        }
+        Ok(count)
+    }
+
+    /// The addresses of the Services that kube-proxy routes to servers, and to Sentinels if `with_sentinels`.
+    pub(super) fn probes(&self, with_sentinels: bool) -> Vec<SocketAddr> {
+        let all = self.entries.iter().zip(&self.services);
+        let all = all.filter(|it| with_sentinels || it.0.target != ServiceTarget::Discovery);
+        let address = |(entry, service): (&AdditionalService, &Value)| {
+            let ip = service["spec"]["clusterIP"].as_str()?.parse().ok()?;
+            let ports = service["spec"]["ports"].as_array()?;
+            let own = entry.port.into_iter().chain(entry.tls_port);
+            let mut known = own.chain([REDIS_PORT, REDIS_TLS_PORT, DUKE_PORT]);
+            let port = known.find(|port| ports.iter().any(|it| it["port"] == *port))?;
+            Some(SocketAddr::new(ip, port))
+        };
+        all.filter_map(address).collect()
+    }
+
+    /// The pods of the old workloads, and the old servers that have none.
+    pub(super) async fn old_pods(&self, cluster: &Cluster) -> anyhow::Result<Vec<Pod>> {
+        let pods = cluster.pods.list(&ListParams::default()).await;
+        let mut pods = pods.context("listing pods")?.items;
+        pods.retain(|pod| {
+            let is_owner = |it: &Workload| workloads::owner(pod) == Some((&it.kind, &it.name));
+            self.workloads.iter().any(is_owner) || self.directives.contains_key(&pod.name_any())
+        });
+        Ok(pods)
+    }
+
+    pub(super) fn version_of(member: &Member) -> String {
+        let product = if member.is_valkey() {
+            "valkey"
+        } else {
+            "redis"
+        };
+        format!("{product}:{}", member.version())
+    }
+
+    pub(super) fn is_cluster(&self) -> bool {
+        let mut names = self.directives.values().flat_map(BTreeMap::keys);
+        names.any(|it| it.starts_with("cluster-"))
+    }
+
+    /// Why the old servers cannot copy the group's data.
+    pub(super) fn obstacle_to_return(&self, group: &Group) -> Option<String> {
+        if group.is_sharded() && !self.is_cluster() {
+            return Some("the old servers are no cluster".to_owned());
+        }
+        if self.is_cluster() && !self.has_claims {
+            return Some("the old cluster has no PVCs for its slot map".to_owned());
+        }
+        let rules = group.view().spec.default_user_permissions;
+        let reads_all = rules.is_empty() || (rules.contains("+@all") && rules.contains("~*"));
+        if self.is_cluster() && !reads_all {
+            return Some("the user default may not read every key of the shards".to_owned());
+        }
+        let (old, new) = (self.version.as_ref()?, group.view().spec.pipeline.image?);
+        let reads = RdbFormat::of_image(old)
+            .is_some_and(|old| RdbFormat::of_image(&new).is_none_or(|written| old.reads(written)));
+        (!reads).then(|| format!("{old} cannot read the data of {new}"))
     }
 
     /// Keeps what is needed to find the old pods, and to restore the Service.
@@ -115,7 +194,8 @@ impl Record {
         if let Some(release) = &self.release {
             steps.push(format!(
                 "Remove the old Redis from the chart of the release {release}, and upgrade it. Until then, Helm refuses to upgrade \
-                 that release. This prints the values that let our chart take the group over:\n     \
+                 that release. If it refuses to adopt the group, first apply the group's rendered manifest with kubectl. This prints \
+                 the values that let our chart take the group over:\n     \
                  {plugin} import service/{service} -o values"
             ));
         } else {
@@ -152,8 +232,8 @@ impl Record {
             .map(|(step, number)| format!("{number}. {step}\n"));
         let mut text = format!("\n{group} serves the clients of service/{service}. Next:\n");
         text.extend(steps);
-        if self.has_claims || !self.stops_workloads {
-            text += "While the old deployment exists, you can return to it, without the writes since the cut-over:\n";
+        if self.obstacle_to_return(group).is_none() {
+            text += "While the old deployment exists, you can return to it with all writes:\n";
             text.extend(["     ", &plugin, " migrate service/", service, " --undo\n"]);
         }
         text
@@ -176,7 +256,9 @@ mod tests {
         let before: Value = pipeline.annotations()[label::MIGRATION].parse().unwrap();
         let record = Record::of(&Group::Pipeline(pipeline.into()));
         let record = record.unwrap().unwrap();
-        for (key, value) in before.as_object().unwrap() {
+        // Scaling a running workload up changes nothing, so `stopsWorkloads` has no reader.
+        let fields = before.as_object().unwrap().iter();
+        for (key, value) in fields.filter(|it| it.0 != "stopsWorkloads") {
             assert_eq!(&json!(record)[key], value, "{key}");
         }
         let services = record.old_services().unwrap();

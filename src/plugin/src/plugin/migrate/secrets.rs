@@ -12,6 +12,12 @@ use crate::plugin::{cluster::Cluster, import::NewSecret, promote::standby::Group
 pub(super) fn of(group: &Group) -> BTreeSet<String> {
     let spec = group.view().spec;
     let mut names = BTreeSet::from_iter(spec.tls.and_then(|it| it.secret_name));
+    names.extend(
+        spec.duke
+            .users
+            .into_iter()
+            .map(|it| it.password_secret.name),
+    );
     if let Some(auth) = spec.auth {
         let users = auth.users.into_iter().map(|it| it.password_secret);
         names.extend(users.chain(auth.secret).map(|it| it.name));

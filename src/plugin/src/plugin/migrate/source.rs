@@ -1,44 +1,30 @@
-//! Keeps clients away from the old servers after the cut-over, and lets them back in.
-//!
-//! A client keeps its connection when a Service changes, so the servers must close it. They also stop listening on their pod's
-//! address, because a client could reconnect before its node has the new Service. Cluster and Sentinel clients remember the
-//! addresses of pods, and a restart would lift the fence, so such pods are stopped.
+//! The running servers and Sentinels of the old deployment, and the commands with which they give their clients up.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    time::Duration,
-};
+use std::collections::BTreeMap;
 
-use anyhow::{Context as _, ensure};
-use futures::future::join_all;
-use k8s_openapi::api::core::v1::{Pod, Probe};
-use kube::{
-    ResourceExt as _,
-    api::{ApiResource, DeleteParams, DynamicObject, GroupVersionKind, Patch, PatchParams},
-};
+use k8s_openapi::api::core::v1::Pod;
+use kube::ResourceExt as _;
 use pipeline_mover_api::link::FENCE_REPLICAS;
-use serde_json::json;
-use tokio::time::sleep;
 
-use super::record::{Record, Workload};
+use super::{
+    record::Record,
+    switchover::script::{Server, Step},
+};
 use crate::{
-    api::{REDIS_PORT, REDIS_TLS_PORT},
-    kubernetes::request::Api,
+    api::{REDIS_PORT, REDIS_TLS_PORT, access::CLIENT_USER, image},
     plugin::{
         arguments::source::Hints,
         cluster::Cluster,
-        edit::MANAGER,
-        promote::standby::Group,
-        say,
         survey::{
-            self, Survey,
+            self, Survey, credentials,
             member::{Member, Role},
-            tunnel::Connection,
+            tunnel::{Connection, Tls},
         },
     },
 };
 
-const FENCE: &str = "min-replicas-to-write";
+pub(super) const MIN_REPLICAS: &str = "min-replicas-to-write";
+const MAX_LAG: &str = "min-replicas-max-lag";
 /// The address that a server of a cluster gives its clients.
 const ANNOUNCED: [&str; 4] = [
     "cluster-announce-hostname",
@@ -46,12 +32,8 @@ const ANNOUNCED: [&str; 4] = [
     "cluster-announce-tls-port",
     "cluster-preferred-endpoint-type",
 ];
-/// How often a server that keeps listening closes its connections, until every node has the new Service.
-const DISCONNECTS: u32 = 8;
-const DISCONNECT_INTERVAL: Duration = Duration::from_millis(400);
 
-/// The old servers and Sentinels that still run.
-pub(super) struct Source(Vec<(Member, Connection)>);
+pub(super) struct Source(pub(super) Vec<(Member, Connection)>);
 
 /// The present values of the directives that a move changes, by pod.
 pub(super) fn directives(survey: &Survey) -> BTreeMap<String, BTreeMap<String, String>> {
@@ -59,7 +41,7 @@ pub(super) fn directives(survey: &Survey) -> BTreeMap<String, BTreeMap<String, S
         let mut directives = member.config.clone();
         directives.retain(|name, _| {
             let name = name.as_str();
-            ["bind", "min-replicas-max-lag", FENCE].contains(&name)
+            ["bind", MAX_LAG, MIN_REPLICAS].contains(&name)
                 || (member.is_cluster() && ANNOUNCED.contains(&name))
         });
         (member.name(), directives)
@@ -70,6 +52,90 @@ pub(super) fn directives(survey: &Survey) -> BTreeMap<String, BTreeMap<String, S
         .filter(|it| it.role != Role::Sentinel)
         .map(of)
         .collect()
+}
+
+/// Whether a server has `CLIENT PAUSE WRITE`.
+pub(super) fn can_pause(member: &Member) -> bool {
+    image::series(member.version()) >= Some((6, 2))
+}
+
+/// How the Job reaches a member.
+pub(super) fn server(member: &Member, role: Role) -> anyhow::Result<Server> {
+    let mut server = Server::new(&member.pod, member.port.0, role)?;
+    let certificates = credentials::certificates(&member.texts).filter(|_| member.port.1);
+    server.tls = certificates.as_ref().map(Tls::from);
+    server.run_id = Some(member.info.text("run_id").to_owned());
+    if let Some(login) = &member.login {
+        let user = Some(&login.user).filter(|it| *it != CLIENT_USER);
+        server.login.push("AUTH".to_owned());
+        let words = user.into_iter().chain([&login.password.value]);
+        server.login.extend(words.cloned());
+    }
+    Ok(server)
+}
+
+/// A member with the commands that take its clients away.
+pub(super) fn departing(member: &Member, record: &Record) -> anyhow::Result<Server> {
+    let mut server = server(member, member.role)?;
+    if member.role == Role::Sentinel {
+        // Its pre-stop hook can take half a minute, in which it would name the old master.
+        server.add(Step::Shutdown, &["SHUTDOWN"]);
+        // A TLS client would need the name and the port that the Dukes give it.
+        server.announces = member.master_name.clone().filter(|_| !member.port.1);
+        return Ok(server);
+    }
+    if can_pause(member) {
+        server.add_pause();
+        server.add(Step::Resume, &["CLIENT", "UNPAUSE"]);
+    } else {
+        server.drifts = true;
+        let before = record.directives.get(&member.name());
+        for (name, value) in [(MAX_LAG, 10), (MIN_REPLICAS, FENCE_REPLICAS)] {
+            for step in [Step::Pause, Step::Hold] {
+                server.add(step, &["CONFIG", "SET", name, &value.to_string()]);
+            }
+            if let Some(value) = before.and_then(|it| it.get(name)) {
+                server.add(Step::Resume, &["CONFIG", "SET", name, value]);
+            }
+        }
+    }
+    if member.is_cluster() {
+        add_redirect(
+            &mut server,
+            record,
+            &member.pod.namespace().unwrap_or_default(),
+        );
+    }
+    server.add_close();
+    Ok(server)
+}
+
+/// Has a server of a cluster announce the Service as its address.
+///
+/// Some clients forget their seed address, and ask only the servers that they know for the slot map.
+pub(super) fn add_redirect(server: &mut Server, record: &Record, namespace: &str) {
+    let Some((seed, service)) = record.entries.iter().zip(&record.services).next() else {
+        return;
+    };
+    // The directive takes an IPv4 address for a hostname.
+    let ip = service["spec"]["clusterIP"].as_str();
+    let ip = ip.filter(|it| it.contains('.'));
+    let name = format!("{}.{namespace}.svc", seed.name);
+    let ports = [
+        seed.port.unwrap_or(REDIS_PORT),
+        seed.tls_port.unwrap_or(REDIS_TLS_PORT),
+    ];
+    let [port, tls_port] = ports.map(|it| it.to_string());
+    let values = [ip.unwrap_or(&name), &port, &tls_port, "hostname"];
+    let mut words = vec!["CONFIG", "SET"];
+    words.extend(
+        ANNOUNCED
+            .into_iter()
+            .zip(values)
+            .flat_map(<[&str; 2]>::from),
+    );
+    server.add(Step::Redirect, &words);
+    server.add(Step::Redirect, &["CLIENT", "KILL", "TYPE", "normal"]);
 }
 
 impl Source {
@@ -83,304 +149,50 @@ impl Source {
         ))
     }
 
-    fn masters(&self) -> impl Iterator<Item = &Member> {
-        self.0
-            .iter()
-            .map(|it| &it.0)
-            .filter(|it| it.role == Role::Master)
+    pub(super) fn members(&self) -> impl Iterator<Item = &Member> {
+        self.0.iter().map(|it| &it.0)
     }
 
-    /// Whether every master was running and fenced when it was asked.
+    pub(super) fn pods(&self) -> Vec<Pod> {
+        self.members().map(|it| it.pod.clone()).collect()
+    }
+
+    fn masters(&self) -> impl Iterator<Item = &Member> {
+        self.members().filter(|it| it.role == Role::Master)
+    }
+
+    /// Whether every master was running and refused writes when it was asked.
     pub(super) fn is_fenced(&self) -> bool {
         let is_fenced = |it: &Member| {
-            it.config.get(FENCE).and_then(|it| it.parse().ok()) >= Some(FENCE_REPLICAS)
+            it.config.get(MIN_REPLICAS).and_then(|it| it.parse().ok()) >= Some(FENCE_REPLICAS)
         };
         self.has_all_masters() && self.masters().all(is_fenced)
     }
 
-    fn has_all_masters(&self) -> bool {
+    /// Whether a standby that has fallen behind holds nothing that the source may have lost.
+    pub(super) fn has_data(&self) -> bool {
+        self.has_all_masters() && self.masters().any(|it| it.info.keys() > 0)
+    }
+
+    pub(super) fn has_all_masters(&self) -> bool {
         let first = self.masters().next();
         first.is_some_and(|it| self.masters().count() == it.cluster_masters.max(1))
     }
 
-    /// Whether every master has loaded its data and can serve it.
-    pub(super) async fn is_serving(&mut self) -> bool {
-        for (member, connection) in self.0.iter_mut().filter(|it| it.0.role == Role::Master) {
-            let state = connection.call::<String>(&["CLUSTER", "INFO"]).await;
-            if member.info.flag("loading")
-                || matches!(state, Ok(Ok(it)) if !it.contains("cluster_state:ok"))
-            {
-                return false;
-            }
-        }
-        self.has_all_masters()
-    }
-
-    /// Refuses to switch a Service away from a master that may have accepted writes since the promotion.
-    pub(super) async fn ensure_fenced(
-        &self,
-        cluster: &Cluster,
-        record: &Record,
-        group: &Group,
-        named: &str,
-    ) -> anyhow::Result<()> {
-        let mut flags = Vec::new();
-        for entry in record.entries.iter().filter(|_| !self.is_fenced()) {
-            if survey::group_of(&survey::service(cluster, &entry.name).await?).is_none() {
-                flags.push(format!("--service {}={:?}", entry.name, entry.target));
-            }
-        }
-        ensure!(
-            flags.is_empty(),
-            "{group} is promoted, but the old master is down or has no fence, so it may have newer writes.\n\
-             To keep the old master's data, begin again after: kubectl pipeline migrate service/{named} --undo\n\
-             To keep the group's, repeat this command after: kubectl pipeline promote {} {}",
-            group.name(),
-            flags.join(" ")
-        );
-        Ok(())
-    }
-
-    pub(super) async fn retire(
-        &mut self,
-        cluster: &Cluster,
-        record: &Record,
-    ) -> anyhow::Result<()> {
-        let (sentinels, servers): (Vec<_>, Vec<_>) = self
-            .0
-            .iter_mut()
-            .partition(|it| it.0.role == Role::Sentinel);
-        let pods: BTreeSet<String> = sentinels
-            .iter()
-            .chain(&servers)
-            .filter(|it| owner(&it.0.pod).is_some())
-            .map(|it| it.0.name())
-            .collect();
-        let closing = join_all(
-            servers
-                .into_iter()
-                .map(|(member, connection)| close(member, connection, record)),
-        );
-        if !record.stops_workloads {
-            let is_closed = Box::pin(closing)
-                .await
-                .into_iter()
-                .all(|it| it.unwrap_or(false));
-            return say(if is_closed {
-                "Disconnected the clients of the old servers.\n"
-            } else {
-                "Warning: not every old server could disconnect its clients. Delete the old pods now, so that clients reconnect.\n"
-            });
-        }
-        Box::pin(closing).await;
-        for workload in &record.workloads {
-            scale(cluster, workload, 0, false).await?;
-        }
-        // A StatefulSet would stop one pod at a time.
-        let parameters = DeleteParams::default();
-        join_all(pods.iter().map(|it| cluster.pods.delete(it, &parameters))).await;
-        // A Sentinel's pre-stop hook can take half a minute, in which it would name the old master.
-        join_all(
-            sentinels
-                .into_iter()
-                .map(|(_, connection)| connection.run(&["SHUTDOWN"])),
-        )
-        .await;
-        say(&format!("Scaled {} to zero.\n", record.workload_names()))
-    }
-
-    /// Lifts the fence, and lets clients connect again.
+    /// Lifts the fence of a server that has kept running, and lets it listen again.
     pub(super) async fn reopen(&mut self, record: &Record) -> anyhow::Result<()> {
         for (member, connection) in &mut self.0 {
+            if member.role == Role::Sentinel {
+                continue;
+            }
+            connection.run(&["CLIENT", "UNPAUSE"]).await?;
             for (name, value) in record.directives.get(&member.name()).into_iter().flatten() {
                 if member.config.get(name) != Some(value) {
-                    connection
-                        .require::<()>(&["CONFIG", "SET", name, value])
-                        .await?;
+                    let words = ["CONFIG", "SET", name, value];
+                    connection.require::<()>(&words).await?;
                 }
             }
         }
         Ok(())
-    }
-
-    /// How many keys the old masters have, if they run.
-    pub(super) fn keys(&self) -> Option<u64> {
-        self.masters()
-            .map(|it| it.info.keys())
-            .reduce(|sum, it| sum + it)
-    }
-}
-
-/// Returns whether the server has closed its clients' connections.
-async fn close(
-    member: &Member,
-    connection: &mut Connection,
-    record: &Record,
-) -> anyhow::Result<bool> {
-    if redirect(member, connection, record).await? {
-        disconnect(connection, DISCONNECTS).await?;
-    }
-    // The kubelet would restart a server that refuses its probe, and the server could lose its data.
-    let probe = member.container().and_then(|it| it.liveness_probe.as_ref());
-    let uses_address = |probe: &Probe| {
-        let command = json!(probe.exec).to_string().to_lowercase();
-        probe.tcp_socket.is_some() || command.contains("hostname") || command.contains("_ip")
-    };
-    let must_listen = !record.stops_workloads && probe.is_some_and(uses_address);
-    let is_deaf = !must_listen
-        && connection
-            .run(&["CONFIG", "SET", "bind", "127.0.0.1"])
-            .await?;
-    disconnect(
-        connection,
-        if is_deaf || record.stops_workloads {
-            1
-        } else {
-            DISCONNECTS
-        },
-    )
-    .await
-}
-
-/// Has a server of a cluster announce the Service as its address, and returns whether it does.
-///
-/// Some clients forget their seed address, and ask only the servers that they know for the slot map.
-async fn redirect(
-    member: &Member,
-    connection: &mut Connection,
-    record: &Record,
-) -> anyhow::Result<bool> {
-    let mut seeds = record.entries.iter().zip(&record.services);
-    let Some((seed, service)) = seeds.next().filter(|_| member.is_cluster()) else {
-        return Ok(false);
-    };
-    // The directive takes an IPv4 address for a hostname.
-    let ip = service["spec"]["clusterIP"]
-        .as_str()
-        .filter(|it| it.contains('.'));
-    let name = format!(
-        "{}.{}.svc",
-        seed.name,
-        member.pod.namespace().unwrap_or_default()
-    );
-    let ports = [
-        seed.port.unwrap_or(REDIS_PORT),
-        seed.tls_port.unwrap_or(REDIS_TLS_PORT),
-    ];
-    let [port, tls_port] = ports.map(|it| it.to_string());
-    let mut words = vec!["CONFIG", "SET"];
-    for (directive, value) in
-        ANNOUNCED
-            .into_iter()
-            .zip([ip.unwrap_or(&name), &port, &tls_port, "hostname"])
-    {
-        words.extend([directive, value]);
-    }
-    connection.run(&words).await
-}
-
-async fn disconnect(connection: &mut Connection, rounds: u32) -> anyhow::Result<bool> {
-    for round in 1..=rounds {
-        for kind in ["normal", "pubsub"] {
-            if !connection.run(&["CLIENT", "KILL", "TYPE", kind]).await? {
-                return Ok(false);
-            }
-        }
-        if round < rounds {
-            sleep(DISCONNECT_INTERVAL).await;
-        }
-    }
-    Ok(true)
-}
-
-/// The kind and name of the workload that runs a pod.
-fn owner(pod: &Pod) -> Option<(&str, &str)> {
-    let owner = pod
-        .owner_references()
-        .iter()
-        .find(|it| it.controller == Some(true))?;
-    match (
-        owner.api_version.as_str(),
-        owner.kind.as_str(),
-        pod.labels().get("pod-template-hash"),
-    ) {
-        ("apps/v1", "ReplicaSet", Some(hash)) => Some((
-            "Deployment",
-            owner.name.strip_suffix(hash)?.strip_suffix('-')?,
-        )),
-        ("apps/v1", "ReplicaSet" | "StatefulSet", _) => Some((&owner.kind, &owner.name)),
-        _ => None,
-    }
-}
-
-fn api(cluster: &Cluster, kind: &str) -> Api<DynamicObject> {
-    let resource = ApiResource::from_gvk(&GroupVersionKind::gvk("apps", "v1", kind));
-    Api::namespaced_with(cluster.client.clone(), &cluster.namespace, &resource)
-}
-
-/// The workloads of the old pods. Fails if one would have to be stopped, and cannot be.
-pub(super) async fn workloads(
-    cluster: &Cluster,
-    survey: &Survey,
-    must_stop: bool,
-) -> anyhow::Result<Vec<Workload>> {
-    let mut owners = BTreeSet::new();
-    for member in &survey.members {
-        let owner = owner(&member.pod);
-        ensure!(
-            owner.is_some() || !must_stop,
-            "no Deployment or StatefulSet runs pod/{}, so the command cannot stop it after the cut-over; use import --follow and promote",
-            member.name()
-        );
-        owners.extend(owner);
-    }
-    let mut workloads = Vec::new();
-    for (kind, name) in owners {
-        let found = api(cluster, kind).get(name).await;
-        let found = found.with_context(|| format!("reading the {kind} {name}"))?;
-        let workload = Workload {
-            kind: kind.to_owned(),
-            name: name.to_owned(),
-            replicas: found.data["spec"]["replicas"].as_i64().unwrap_or(1),
-        };
-        if let Some(owner) = found.owner_references().first() {
-            let (kind, name) = (owner.kind.to_lowercase(), &owner.name);
-            anyhow::bail!(
-                "{workload} belongs to {kind}/{name}, whose operator would undo the move. Release it, which keeps the pods running: \
-                 kubectl delete {kind} {name} --cascade=orphan"
-            );
-        }
-        if must_stop {
-            scale(cluster, &workload, 0, true).await?;
-        }
-        workloads.push(workload);
-    }
-    Ok(workloads)
-}
-
-/// Returns whether the workload exists.
-pub(super) async fn scale(
-    cluster: &Cluster,
-    workload: &Workload,
-    replicas: i64,
-    dry_run: bool,
-) -> anyhow::Result<bool> {
-    let mut patch = json!({ "spec": { "replicas": replicas } });
-    if workload.kind == "StatefulSet" {
-        patch["spec"]["persistentVolumeClaimRetentionPolicy"] = json!({ "whenScaled": "Retain" });
-    }
-    let parameters = PatchParams {
-        dry_run,
-        ..PatchParams::apply(MANAGER)
-    };
-    let api = api(cluster, &workload.kind);
-    match api
-        .patch(&workload.name, &parameters, &Patch::Merge(patch))
-        .await
-    {
-        Err(kube::Error::Api(status)) if status.is_not_found() => Ok(false),
-        scaled => scaled
-            .map(|_| true)
-            .with_context(|| format!("scaling {workload}")),
     }
 }

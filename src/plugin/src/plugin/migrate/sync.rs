@@ -45,7 +45,11 @@ pub(super) async fn wait(
     }
 }
 
-async fn read(cluster: &Cluster, group: &Group) -> anyhow::Result<(Group, Vec<Pipeline>)> {
+/// The group, and its Pipelines.
+pub(super) async fn read(
+    cluster: &Cluster,
+    group: &Group,
+) -> anyhow::Result<(Group, Vec<Pipeline>)> {
     if group.is_sharded() {
         let Sharded { parent, shards } = Box::pin(Sharded::read(cluster, &group.name())).await?;
         return Ok((Group::Sharded(parent.into()), shards));

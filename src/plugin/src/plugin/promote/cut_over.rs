@@ -26,9 +26,6 @@ pub(in crate::plugin) enum AtFence {
     Wait,
     /// Without the permission for that, the user has to.
     Try,
-    Set,
-    /// An interrupted command has set it.
-    Resume,
 }
 
 /// Prints each step. Returns the promoted group, or `None` after [`AtFence::Return`].
@@ -38,7 +35,7 @@ pub(in crate::plugin) async fn wait(
     mut at_fence: AtFence,
 ) -> anyhow::Result<Option<Group>> {
     let mut steps = Steps::default();
-    let mut fenced_at = (at_fence == AtFence::Resume).then(Instant::now);
+    let mut fenced_at = None::<Instant>;
     loop {
         let Ok(Ok(found)) = timeout(READ_TIMEOUT, Box::pin(group.reread(cluster))).await else {
             say(&steps.unseen(&format!("  cannot read {group}; retrying")))?;
@@ -60,7 +57,7 @@ pub(in crate::plugin) async fn wait(
             }
             Progress::Fence(_) if at_fence == AtFence::Return => return Ok(None),
             Progress::Fence(text) if at_fence != AtFence::Wait => {
-                fenced_at = Box::pin(set_fence(cluster, &group, at_fence)).await?;
+                fenced_at = Box::pin(set_fence(cluster, &group)).await?;
                 at_fence = AtFence::Wait;
                 if fenced_at.is_some() {
                     // The command has taken this step itself.
@@ -81,21 +78,16 @@ pub(in crate::plugin) async fn wait(
 }
 
 /// Returns the time of the fence, if this command has to lift it after a failure.
-async fn set_fence(
-    cluster: &Cluster,
-    group: &Group,
-    at_fence: AtFence,
-) -> anyhow::Result<Option<Instant>> {
-    let is_required = at_fence != AtFence::Try;
+async fn set_fence(cluster: &Cluster, group: &Group) -> anyhow::Result<Option<Instant>> {
     let (why, is_failure) = match link::fence(cluster, &group.with_link(), false).await {
-        Ok(FenceReport::Changed(0)) => return Ok(is_required.then(Instant::now)),
+        Ok(FenceReport::Changed(0)) => return Ok(None),
         Ok(FenceReport::Changed(servers)) => {
             say(&format!("Fenced the source; servers changed: {servers}.\n"))?;
             return Ok(Some(Instant::now()));
         }
         Ok(FenceReport::Failed(why)) => (why, true),
-        Ok(FenceReport::Forbidden(why)) => (why, is_required),
-        Err(error) => (describe(error), is_required),
+        Ok(FenceReport::Forbidden(why)) => (why, false),
+        Err(error) => (describe(error), false),
     };
     if is_failure {
         let why = format!("cannot fence every server of the source: {why}");

@@ -12,8 +12,8 @@ use pipeline_mover_api::link::{LoginMethod, LoginReport, Passwords, Verdict};
 
 use crate::{
     api::{
-        ConditionType, Discovery, PasswordSecret, Pipeline, Promote, access::CLIENT_USER,
-        condition, rights::RESERVED_USERS,
+        ConditionType, PasswordSecret, Pipeline, Promote, access::CLIENT_USER, condition,
+        rights::RESERVED_USERS,
     },
     plugin::{cluster::Cluster, error::describe, say},
     render::{
@@ -118,7 +118,9 @@ fn passwords(pipeline: &Pipeline, secrets: &Secrets) -> Result<Passwords, String
 }
 
 fn secret_names(pipeline: &Pipeline) -> Vec<String> {
-    let (Some(_), Some(standby)) = (&pipeline.spec.auth, &pipeline.spec.standby) else {
+    let spec = &pipeline.spec;
+    let has_logins = spec.auth.is_some() || !spec.duke.users.is_empty();
+    let Some(standby) = spec.standby.as_ref().filter(|_| has_logins) else {
         return Vec::new();
     };
     let source = &standby.source;
@@ -126,6 +128,12 @@ fn secret_names(pipeline: &Pipeline) -> Vec<String> {
     let mut names = Vec::from_iter(source.secret_name.clone());
     names.extend(sentinel.and_then(|it| it.secret_name.clone()));
     names.extend(users(pipeline).into_iter().map(|(_, own)| own.name));
+    names.extend(
+        spec.duke
+            .users
+            .iter()
+            .map(|it| it.password_secret.name.clone()),
+    );
     names.sort();
     names.dedup();
     names
@@ -151,13 +159,7 @@ fn compare(
         return findings;
     };
     let source = &standby.source;
-    let secret = source
-        .secret_name
-        .as_ref()
-        .and_then(|it| read(secrets, it).ok());
-    let user = secret.and_then(|it| text(it, USERNAME)).unwrap_or_default();
-    let user = Some(user.trim_end()).filter(|it| !it.is_empty());
-    let user = user.unwrap_or(CLIENT_USER);
+    let user = &*user_in(source.secret_name.as_deref(), secrets);
     let auth = pipeline.spec.auth.as_ref();
     if let Some(report) = report {
         other_users(pipeline, user, report, &mut findings);
@@ -171,26 +173,60 @@ fn compare(
             Ok(doubt) => findings.doubts.extend(doubt),
             Err(why) => findings.servers.push(why),
         }
-        // After the request, the source may be fenced, and starting Dukes must not delay the promotion.
-        if standby.promote == Promote::Never {
-            findings.servers.extend(groups.iter().find_map(unapplied));
-        }
+    }
+    // After the request, the source may be fenced, and starting Dukes must not delay the promotion.
+    if standby.promote == Promote::Never {
+        findings.servers.extend(groups.iter().find_map(unapplied));
     }
     if let Some(sentinel) = &source.sentinel
         && let Some(name) = &sentinel.secret_name
     {
-        if auth.is_some_and(|it| it.discovery == Discovery::Password) {
-            let login = (name.as_str(), sentinel.password_key.as_deref());
-            let own = default_passwords(pipeline);
-            let result = require(login, &own, "spec.auth.secret", secrets);
-            findings.dukes.extend(result.err());
-        } else {
-            let text = "the source's Sentinels need a password, which the Dukes would reject unless clients also send the \
-                        Sentinel username default; configure that, or set spec.auth.discovery to Password";
-            findings.doubts.push(text.to_owned());
+        let login = (name.as_str(), sentinel.password_key.as_deref());
+        match at_dukes(pipeline, login, secrets) {
+            Ok(doubt) => findings.doubts.extend(doubt),
+            Err(why) => findings.dukes.push(why),
         }
     }
     findings
+}
+
+/// The user of the login in a Secret of the standby.
+fn user_in(secret: Option<&str>, secrets: &Secrets) -> String {
+    let secret = secret.and_then(|it| read(secrets, it).ok());
+    let user = secret.and_then(|it| text(it, USERNAME)).unwrap_or_default();
+    let user = Some(user.trim_end()).filter(|it| !it.is_empty());
+    user.unwrap_or(CLIENT_USER).to_owned()
+}
+
+/// Like [`at_servers`], for the login of the source's Sentinels.
+fn at_dukes(
+    pipeline: &Pipeline,
+    login: (&str, Option<&str>),
+    secrets: &Secrets,
+) -> Result<Option<String>, String> {
+    let (spec, user) = (&pipeline.spec, user_in(Some(login.0), secrets));
+    if let Some(own) = spec.duke.users.iter().find(|it| it.name == user) {
+        let field = format!("spec.duke.users[{user}].passwordSecret");
+        require(login, &own.password_secret, &field, secrets)?;
+    } else if !spec.dukes_need_login() {
+        return Ok(Some(
+            "the source's Sentinels need a login, but the Dukes do not, and reject it unless clients send the Sentinel \
+             username default; add it to spec.duke.users, or set spec.auth.discovery to Password"
+                .to_owned(),
+        ));
+    } else if user == CLIENT_USER && spec.auth.is_some() {
+        require(
+            login,
+            &default_passwords(pipeline),
+            "spec.auth.secret",
+            secrets,
+        )?;
+    } else {
+        return Err(format!(
+            "the Dukes do not accept the Sentinels' user {user}; add it to spec.duke.users"
+        ));
+    }
+    Ok(None)
 }
 
 /// Adds the link's verdicts, except those that the comparison of its own login, as `link_user`, already covers.
@@ -472,7 +508,8 @@ mod tests {
     fn the_sentinel_password_must_work_at_the_dukes() {
         for (discovery, secret, obstacle, doubt) in [
             ("Password", "old", "", ""),
-            ("Password", "dr", "does not accept", ""),
+            ("Password", "dr", "add it to spec.duke.users", ""),
+            ("Password", "pipeline-shop-auth", "does not accept", ""),
             ("Open", "old", "", "spec.auth.discovery"),
         ] {
             let auth = json!({ "secret": { "name": "copy" }, "discovery": discovery });
@@ -480,6 +517,25 @@ mod tests {
             let found = found(&auth, &json!({ "sentinel": sentinel }), "True");
             assert!(has_only(&found.dukes, obstacle), "{found:?}");
             assert!(has_only(&found.doubts, doubt), "{found:?}");
+        }
+    }
+
+    #[test]
+    fn the_sentinels_own_login_must_be_one_of_the_dukes() {
+        for (own, obstacle) in [("dr", ""), ("copy", "spec.duke.users[dr].passwordSecret")] {
+            let sentinel = json!({ "addresses": ["old:26379"], "secretName": "dr" });
+            let spec = json!({
+                "duke": { "users": [{ "name": "dr", "passwordSecret": { "name": own } }] },
+                "standby": { "source": { "sentinel": sentinel } },
+            });
+            let pipeline = Pipeline::new("shop", serde_json::from_value(spec).unwrap());
+            let names = secret_names(&pipeline).into_iter();
+            let secrets = names.map(|name| (name.clone(), secret(&name))).collect();
+            let found = compare(&pipeline, &[], &secrets, None);
+            assert!(
+                has_only(&found.dukes, obstacle) && found.doubts.is_empty(),
+                "{found:?}"
+            );
         }
     }
 }

@@ -4,7 +4,7 @@ use anyhow::ensure;
 
 use super::logins::Findings;
 use crate::{
-    api::{Discovery, MASTER_NAME, Pipeline, PipelineSpec, Plaintext, ServiceTarget, SourceSpec},
+    api::{AdditionalService, MASTER_NAME, Pipeline, PipelineSpec, Plaintext, SourceSpec},
     controller::resolve::{Defaults, resolve},
     plugin::error::describe,
 };
@@ -44,9 +44,7 @@ fn find(
     let spec = &pipeline.spec;
     if let Some(source) = spec.standby.as_ref().map(|it| &it.source) {
         let services = &spec.services.additional;
-        let keeps_discovery = services
-            .iter()
-            .any(|it| it.target == ServiceTarget::Discovery);
+        let keeps_discovery = services.iter().any(AdditionalService::serves_discovery);
         let of_dukes = if is_template {
             Vec::new()
         } else {
@@ -136,15 +134,12 @@ fn discovery(spec: &PipelineSpec, source: &SourceSpec) -> Vec<String> {
             .iter()
             .chain(&duke.command)
             .any(|it| it == name);
-    let needs_password = spec
-        .auth
-        .as_ref()
-        .is_some_and(|it| it.discovery == Discovery::Password);
     applying([
         (!is_served, format!("the source's Sentinels call the master {name}, but the Dukes do not; add it to spec.duke.masterNames")),
         (
-            needs_password && sentinel.secret_name.is_none(),
-            "the source's Sentinels need no password, but the Dukes would; remove spec.auth.discovery for the cut-over".to_owned(),
+            spec.dukes_need_login() && sentinel.secret_name.is_none(),
+            "the source's Sentinels need no password, but the Dukes would; remove spec.auth.discovery and \
+             spec.duke.users for the cut-over".to_owned(),
         ),
     ])
 }

@@ -141,8 +141,7 @@ pub(super) fn check(
         .iter()
         .map(summary)
         .collect::<anyhow::Result<String>>()?;
-    let mut all = findings(groups);
-    all.retain(|it| !it.contains(MISSING_COMMANDS));
+    let mut all = failures(groups);
     all.extend_from_slice(warnings);
     if all.is_empty() {
         return Ok(format!(
@@ -190,6 +189,13 @@ fn with_editable_fields(pipeline: &Pipeline, message: &str) -> String {
     } else {
         message.to_owned()
     }
+}
+
+/// The findings that stop `promote` and `migrate`.
+pub(super) fn failures(groups: &[Pipeline]) -> Vec<String> {
+    let mut all = findings(groups);
+    all.retain(|it| !it.contains(MISSING_COMMANDS));
+    all
 }
 
 /// Each finding once, with the name of its shard unless all shards have it.

@@ -151,12 +151,14 @@ impl Group {
         cluster: &Cluster,
         promote: Promote,
     ) -> anyhow::Result<Self> {
-        self.change(cluster, json!({ "standby": { "promote": promote } }))
-            .await
+        // The positions of an earlier attempt would count as a fence.
+        let standby = json!({ "promote": promote, "fencedAt": null });
+        self.change(cluster, json!({ "standby": standby })).await
     }
 
     /// Returns whether that was in time. The reply shows whether the operator was faster.
     pub(in crate::plugin) async fn withdraw(&self, cluster: &Cluster) -> anyhow::Result<bool> {
-        Ok(!self.has_begun() && !self.request(cluster, Promote::Never).await?.has_begun())
+        let never = json!({ "standby": { "promote": Promote::Never } });
+        Ok(!self.has_begun() && !self.change(cluster, never).await?.has_begun())
     }
 }

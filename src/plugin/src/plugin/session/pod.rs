@@ -203,7 +203,7 @@ pub(in crate::plugin) fn inspector(
 }
 
 /// The operator's image, under the constraints of a data pod.
-fn like_data_pod(
+pub(in crate::plugin) fn like_data_pod(
     pipeline: &Pipeline,
     master: &Pod,
     image: Option<&str>,

@@ -42,10 +42,27 @@ impl fmt::Debug for Text {
 }
 
 /// The texts of a pod, after those of the Secrets that the user `named`.
-pub(super) async fn read(
+pub(in crate::plugin) async fn read(
     cluster: &Cluster,
     pod: &Pod,
     named: &[String],
+) -> anyhow::Result<Vec<Text>> {
+    read_some(cluster, pod, named, true).await
+}
+
+/// The texts of a pod that may be unrelated to the source.
+pub(super) async fn read_without_secrets(
+    cluster: &Cluster,
+    pod: &Pod,
+) -> anyhow::Result<Vec<Text>> {
+    read_some(cluster, pod, &[], false).await
+}
+
+async fn read_some(
+    cluster: &Cluster,
+    pod: &Pod,
+    named: &[String],
+    has_secrets: bool,
 ) -> anyhow::Result<Vec<Text>> {
     let (mut texts, spec) = (Vec::new(), pod.spec.clone().unwrap_or_default());
     let mut add = |place: &Place, key: &str, content: String| {
@@ -57,7 +74,9 @@ pub(super) async fn read(
     };
     let named = named.iter().cloned().map(Place::Secret);
     let named: Vec<Place> = named.collect();
-    for place in named.iter().chain(&references(&spec)) {
+    let mut references = references(&spec);
+    references.retain(|it| has_secrets || !matches!(it, Place::Secret(_)));
+    for place in named.iter().chain(&references) {
         let entries = entries(cluster, place).await;
         let entries = entries.with_context(|| format!("reading {place}"))?;
         anyhow::ensure!(

@@ -11,6 +11,7 @@ use redis::Value;
 use super::{
     credentials::{self, Password},
     material::{self, Place, Text},
+    session::{Session, has_ip},
     tunnel::{Connection, Refusal},
 };
 use crate::{
@@ -22,19 +23,20 @@ use crate::{
 /// The most logins that are tried at one server.
 const LOGINS_MAX: usize = 300;
 /// The commands that a move needs, in forms that change nothing.
-const NEEDED: [&[&str]; 7] = [
+const NEEDED: [&[&str]; 8] = [
     &["INFO", "server"],
     &["PSYNC"],
     &["REPLCONF", "capa", "eof"],
     &["CONFIG", "GET", "port"],
     &["CONFIG", "SET", "no-such-directive", "0"],
     &["CLIENT", "KILL", "ID", "0"],
+    &["CLIENT", "PAUSE", "no-number"],
     &["ACL", "LIST"],
 ];
 
 type Fields = BTreeMap<String, String>;
 
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+#[derive(Clone, Copy, Debug, serde::Deserialize, Eq, PartialEq, serde::Serialize)]
 pub(in crate::plugin) enum Role {
     Master,
     /// Also a server of a cluster that has no slots.
@@ -71,6 +73,10 @@ pub(in crate::plugin) struct Member {
     pub(in crate::plugin) cluster_masters: usize,
     /// The hosts and ports of the others that it knows. A server does not know its Sentinels' ports.
     pub(super) peers: Vec<(String, Option<u16>)>,
+    /// Its connections. Empty if `CLIENT LIST` is refused.
+    pub(super) sessions: Vec<Session>,
+    /// Whether [`Self::port`] belongs to a proxy, so that the replies came from another pod or port.
+    pub(super) is_relayed: bool,
 }
 
 impl Member {
@@ -95,6 +101,9 @@ impl Member {
         let (login, refused) = log_in(&mut connection, &name, &texts, hints).await?;
         let info: String = connection.require(&["INFO"]).await?;
         let config = connection.call(&["CONFIG", "GET", "*"]).await?;
+        let clients = connection.call::<String>(&["CLIENT", "LIST"]).await?;
+        let clients = clients.unwrap_or_default();
+        let own_id = connection.call(&["CLIENT", "ID"]).await?.ok();
         let mut member = Self {
             pod: pod.clone(),
             texts,
@@ -108,18 +117,39 @@ impl Member {
             announces_hostnames: false,
             cluster_masters: 0,
             peers: Vec::new(),
+            sessions: clients.lines().filter_map(Session::parse).collect(),
+            is_relayed: false,
         };
         if member.has_mode("sentinel") {
             member.ask_sentinel(&mut connection).await?;
         } else if member.is_cluster() {
             member.read_nodes(&connection.require::<String>(&["CLUSTER", "NODES"]).await?);
         } else {
-            let subscribers = connection
-                .call(&["CLIENT", "LIST", "TYPE", "pubsub"])
-                .await?;
-            member.read_replication(&info, &subscribers.unwrap_or_else(|_| String::new()));
+            member.read_replication(&info, &clients);
         }
+        member.locate(own_id);
         Ok(Some((member, connection)))
+    }
+
+    /// Finds out from the survey's own connection whether a proxy is in between, and if so adds the server to the peers.
+    ///
+    /// A forwarded port arrives on the loopback address.
+    pub(super) fn locate(&mut self, own_id: Option<u64>) {
+        let own = self.sessions.iter().find(|it| Some(it.id) == own_id);
+        let local = own.and_then(|it| it.local);
+        let is_here = match local {
+            Some(local) => local.ip().is_loopback() || has_ip(&self.pod, local.ip()),
+            None => own.is_none_or(|it| it.ip.is_loopback()),
+        };
+        let port = local.map(|it| it.port());
+        let port = port.or_else(|| self.info.text("tcp_port").parse().ok());
+        // A sidecar that terminates TLS counts as the server's TLS port.
+        self.is_relayed = !is_here || (!self.port.1 && port.is_some_and(|it| it != self.port.0));
+        if self.is_relayed {
+            let elsewhere = local.filter(|_| !is_here).map(|it| it.ip().to_string());
+            self.peers
+                .push((elsewhere.unwrap_or_else(|| self.name()), port));
+        }
     }
 
     async fn ask_sentinel(&mut self, connection: &mut Connection) -> anyhow::Result<()> {
@@ -348,7 +378,10 @@ async fn log_in(
     Ok((login, refused))
 }
 
-async fn authenticate(connection: &mut Connection, login: Option<&Login>) -> anyhow::Result<bool> {
+pub(super) async fn authenticate(
+    connection: &mut Connection,
+    login: Option<&Login>,
+) -> anyhow::Result<bool> {
     let Some(Login { user, password }) = login else {
         let reply = connection.call::<Value>(&["PING"]).await?;
         return Ok(!reply.is_err_and(|it| it.starts_with("NOAUTH")));

@@ -8,7 +8,9 @@ use super::{
     member::Login,
     *,
 };
-use crate::{api::ServiceTarget, kubernetes::decode::Decode as _, redis_client::info::Info};
+use crate::{kubernetes::decode::Decode as _, redis_client::info::Info};
+
+mod routes;
 
 pub(in crate::plugin) fn text(place: Place, key: &str, content: &str) -> Text {
     Text {
@@ -50,6 +52,8 @@ pub(in crate::plugin) fn member(name: &str, role: Role, info: &str) -> Member {
         announces_hostnames: false,
         cluster_masters: 0,
         peers: Vec::new(),
+        sessions: Vec::new(),
+        is_relayed: false,
     }
 }
 
@@ -71,15 +75,17 @@ pub(in crate::plugin) fn survey(members: Vec<Member>, services: &[(&str, Value)]
         )
         .unwrap()
     };
-    let pods: Vec<Pod> = members.iter().map(|it| it.pod.clone()).collect();
+    let objects = Objects {
+        services: services.iter().map(service).collect(),
+        pods: members.iter().map(|it| it.pod.clone()).collect(),
+        ignored: Vec::new(),
+    };
     Survey {
         service: services[0].0.to_owned(),
         namespace: "tea".to_owned(),
-        routes: route::all(
-            &services.iter().map(service).collect::<Vec<_>>(),
-            &pods,
-            &members,
-        ),
+        routes: route::all(&objects, &members, &[]),
+        proxies: Vec::new(),
+        clients: Vec::new(),
         members,
         details: Details::default(),
         claim: None,
@@ -170,6 +176,7 @@ fn a_host_is_a_pod_only_in_this_namespace() {
     let objects = Objects {
         services: Vec::new(),
         pods: vec![member("a-0", Role::Master, "").pod],
+        ignored: Vec::new(),
     };
     for (host, is_found) in [
         ("10.0.0.1", true),
@@ -193,96 +200,5 @@ fn independent_masters_and_incomplete_clusters_are_refused() {
     ] {
         let refusal = check_topology("a", &members).unwrap_err().to_string();
         assert!(refusal.contains(words), "{refusal}");
-    }
-}
-
-#[test]
-fn each_service_keeps_its_role_and_its_ports() {
-    let members = vec![
-        member("a-0", Role::Master, ""),
-        member("a-1", Role::Replica, ""),
-        member("s-0", Role::Sentinel, ""),
-    ];
-    let with = |mut spec: Value, field: &str, value: &str| {
-        spec[field] = value.into();
-        spec
-    };
-    let services = [
-        ("master", spec("pod", "a-0", &[(7000, 6379)])),
-        (
-            "all",
-            with(spec("app", "a", &[(7000, 6379)]), "clusterIP", "None"),
-        ),
-        ("read", spec("pod", "a-1", &[(6379, 6379)])),
-        ("sentinel", spec("app", "s", &[(26379, 26379)])),
-        (
-            "outside",
-            with(spec("pod", "a-0", &[(6379, 6379)]), "type", "NodePort"),
-        ),
-        ("metrics", spec("app", "a", &[(9121, 9121)])),
-    ];
-    let routes = survey(members, &services).routes;
-    let found: Vec<_> = routes
-        .iter()
-        .map(|it| {
-            (
-                it.address.as_str(),
-                it.entry.target,
-                it.entry.port,
-                it.is_exact,
-                it.obstacle.is_some(),
-            )
-        })
-        .collect();
-    assert_eq!(
-        found,
-        [
-            (
-                "master:7000",
-                ServiceTarget::Master,
-                Some(7000),
-                true,
-                false
-            ),
-            ("all:6379", ServiceTarget::Master, None, false, false),
-            ("read:6379", ServiceTarget::Replicas, None, true, false),
-            (
-                "sentinel:26379",
-                ServiceTarget::Discovery,
-                None,
-                true,
-                false
-            ),
-            ("outside:6379", ServiceTarget::Master, None, true, true),
-        ]
-    );
-}
-
-#[test]
-fn the_service_of_a_charts_proxy_leads_to_the_master() {
-    let (mut master, mut proxy) = (
-        member("a-0", Role::Master, ""),
-        member("proxy-0", Role::Replica, "").pod,
-    );
-    proxy.spec.as_mut().unwrap().containers[0].image = Some("haproxy:3".to_owned());
-    let service = json!({ "metadata": { "name": "a-haproxy" }, "spec": spec("app", "proxy", &[(6379, 6379)]) });
-    let services = [Service::decode_value(&service).unwrap()];
-    master
-        .pod
-        .labels_mut()
-        .insert("release".to_owned(), "a".to_owned());
-    for (release, targets) in [("a", vec![ServiceTarget::Master]), ("other", Vec::new())] {
-        proxy
-            .labels_mut()
-            .insert("release".to_owned(), release.to_owned());
-        let routes = route::all(
-            &services,
-            std::slice::from_ref(&proxy),
-            std::slice::from_ref(&master),
-        );
-        assert_eq!(
-            routes.iter().map(|it| it.entry.target).collect::<Vec<_>>(),
-            targets
-        );
     }
 }

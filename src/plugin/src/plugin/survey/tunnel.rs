@@ -1,14 +1,16 @@
-//! A connection to a pod's port through `kubectl port-forward`, because the plugin usually runs outside the cluster.
+//! A connection to a pod's port. The plugin usually runs outside the cluster, and uses `kubectl port-forward`.
 
 use std::{net::Ipv4Addr, sync::Arc, time::Duration};
 
 use anyhow::{Context as _, bail};
 use duke_certificate::ServerVerifier;
+use futures::future::OptionFuture;
 use redis::{
     AsyncConnectionConfig, FromRedisValue, RedisConnectionInfo, RedisResult,
     aio::MultiplexedConnection,
 };
 use rustls::{ClientConfig, crypto::ring, pki_types::ServerName, sign::SingleCertAndKey};
+use serde::{Deserialize, Serialize};
 use tokio::{
     io::{AsyncBufReadExt as _, AsyncRead, AsyncWrite, BufReader},
     net::TcpStream,
@@ -19,7 +21,7 @@ use tokio_rustls::TlsConnector;
 
 use super::credentials::Certificates;
 use crate::{
-    certificate,
+    certificate::{self, Certificate},
     plugin::{cluster::Cluster, error::describe},
 };
 
@@ -31,11 +33,31 @@ const GREETING_MAX: Duration = Duration::from_secs(5);
 /// A server's error reply, which begins with its code.
 pub(in crate::plugin) type Refusal = String;
 
+/// A certificate to present, and the CAs to trust.
+#[derive(Clone, Deserialize, Serialize)]
+pub(in crate::plugin) struct Tls {
+    secret: String,
+    chain: String,
+    key: String,
+    authorities: Vec<String>,
+}
+
+impl From<&Certificates> for Tls {
+    fn from(found: &Certificates) -> Self {
+        Self {
+            secret: found.secret.clone(),
+            chain: found.certificate.chain.clone(),
+            key: found.certificate.key.clone(),
+            authorities: found.authorities.clone(),
+        }
+    }
+}
+
 pub(in crate::plugin) struct Connection {
     pod: String,
     redis: MultiplexedConnection,
     /// Ends when it is dropped.
-    _kubectl: Child,
+    _kubectl: Option<Child>,
 }
 
 impl Connection {
@@ -48,27 +70,32 @@ impl Connection {
     ) -> anyhow::Result<Option<Self>> {
         let forwarding = timeout(REPLY_MAX, Box::pin(forward(cluster, pod, port))).await;
         let (kubectl, stream) = forwarding.context("kubectl port-forward timed out")??;
+        let tls = tls.map(Tls::from);
         let greeting = async {
-            let Some(tls) = tls else {
-                return Ok(greet(stream).await);
-            };
-            let local = ServerName::from(Ipv4Addr::LOCALHOST);
-            match connector(tls)?.connect(local, stream).await {
-                Ok(stream) => Ok(greet(stream).await),
-                Err(error) if is_about_certificate(&error) => bail!(
-                    "the certificate of pod/{pod} does not match Secret {} ({}); name the right Secret with --secret",
-                    tls.secret,
-                    describe(error)
-                ),
-                Err(_) => Ok(None),
-            }
+            let stream = secure(stream, pod, tls.as_ref()).await?;
+            anyhow::Ok(OptionFuture::from(stream.map(greet)).await.flatten())
         };
         let redis = timeout(GREETING_MAX, Box::pin(greeting)).await;
         Ok(redis.unwrap_or(Ok(None))?.map(|redis| Self {
             pod: pod.to_owned(),
             redis,
-            _kubectl: kubectl,
+            _kubectl: Some(kubectl),
         }))
+    }
+
+    /// Connects from within the cluster.
+    pub(in crate::plugin) async fn direct(
+        pod: &str,
+        address: &str,
+        tls: Option<&Tls>,
+    ) -> anyhow::Result<Self> {
+        let stream = Box::pin(stream(pod, address, tls)).await?;
+        let redis = timeout(GREETING_MAX, Box::pin(greet(stream))).await;
+        Ok(Self {
+            pod: pod.to_owned(),
+            redis: redis.ok().flatten().context("it does not reply to PING")?,
+            _kubectl: None,
+        })
     }
 
     /// Runs a command. Only a broken connection is an error.
@@ -107,6 +134,48 @@ impl Connection {
     }
 }
 
+pub(in crate::plugin) trait Stream:
+    AsyncRead + AsyncWrite + Send + Unpin
+{
+}
+
+impl<T: AsyncRead + AsyncWrite + Send + Unpin> Stream for T {}
+
+/// Connects from within the cluster.
+pub(in crate::plugin) async fn stream(
+    pod: &str,
+    address: &str,
+    tls: Option<&Tls>,
+) -> anyhow::Result<Box<dyn Stream>> {
+    let open = async { secure(TcpStream::connect(address).await?, pod, tls).await };
+    let opened = timeout(GREETING_MAX, Box::pin(open)).await;
+    opened
+        .context("connecting timed out")??
+        .context("the TLS handshake failed")
+}
+
+/// `None` if the port does not speak TLS although `tls` is set.
+async fn secure(
+    stream: TcpStream,
+    pod: &str,
+    tls: Option<&Tls>,
+) -> anyhow::Result<Option<Box<dyn Stream>>> {
+    stream.set_nodelay(true)?;
+    let Some(tls) = tls else {
+        return Ok(Some(Box::new(stream)));
+    };
+    let local = ServerName::from(Ipv4Addr::LOCALHOST);
+    match connector(tls)?.connect(local, stream).await {
+        Ok(stream) => Ok(Some(Box::new(stream))),
+        Err(error) if is_about_certificate(&error) => bail!(
+            "the certificate of pod/{pod} does not match Secret {} ({}); name the right Secret with --secret",
+            tls.secret,
+            describe(error)
+        ),
+        Err(_) => Ok(None),
+    }
+}
+
 async fn forward(cluster: &Cluster, pod: &str, port: u16) -> anyhow::Result<(Child, TcpStream)> {
     let words = [
         "port-forward",
@@ -129,14 +198,11 @@ async fn forward(cluster: &Cluster, pod: &str, port: u16) -> anyhow::Result<(Chi
     };
     let stream = TcpStream::connect(address).await;
     let stream = stream.context("connecting to kubectl port-forward")?;
-    stream.set_nodelay(true)?;
     Ok((kubectl, stream))
 }
 
 /// No password goes to a port before it has answered `PING` like a server.
-async fn greet(
-    stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
-) -> Option<MultiplexedConnection> {
+async fn greet(stream: Box<dyn Stream>) -> Option<MultiplexedConnection> {
     let settings = RedisConnectionInfo::default().set_skip_set_lib_name();
     let config = AsyncConnectionConfig::new().set_response_timeout(Some(REPLY_MAX));
     let opened = MultiplexedConnection::new_with_config(&settings, stream, config).await;
@@ -148,11 +214,13 @@ async fn greet(
 }
 
 /// Verifies the chain, but no name: the API server has chosen the pod.
-fn connector(tls: &Certificates) -> anyhow::Result<TlsConnector> {
+fn connector(tls: &Tls) -> anyhow::Result<TlsConnector> {
     let context = || format!("reading the certificate in Secret {}", tls.secret);
     let provider = Arc::new(ring::default_provider());
     let trusted = certificate::trust(&tls.authorities).with_context(context)?;
-    let own = certificate::identity(&tls.certificate, &provider).with_context(context)?;
+    let (chain, key) = (tls.chain.clone(), tls.key.clone());
+    let own =
+        certificate::identity(&Certificate { chain, key }, &provider).with_context(context)?;
     let verifier = ServerVerifier::new(Arc::new(trusted), &provider);
     let config = ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()?

@@ -55,10 +55,13 @@ impl Passwords {
         self.clients.is_some()
     }
 
-    /// Whether a client may log in with this one. Where none is asked for any is taken, as servers do.
-    pub(crate) fn admit(&self, password: &[u8]) -> bool {
-        let hashes = self.clients.as_ref();
-        hashes.is_none_or(|hashes| hashes.contains(&digest(password)))
+    /// Whether a client may log in with this one. Where none is asked for, `default` may give any, as at a server.
+    pub(crate) fn admit(&self, user: &str, password: &[u8]) -> bool {
+        let is_default = user == "default";
+        self.clients.as_ref().map_or(is_default, |lines| {
+            let hash = digest(password);
+            lines.contains(&format!("{user} {hash}")) || (is_default && lines.contains(&hash))
+        })
     }
 
     /// Takes new ones. Connections that stand are not touched.
@@ -132,6 +135,26 @@ mod tests {
             peer: peer.to_owned(),
             agent: agent.to_owned(),
             ..Secrets::default()
+        }
+    }
+
+    #[test]
+    fn a_clients_password_is_valid_only_for_its_user() {
+        let lines = [digest("data"), format!("sentinel {}", digest("watch"))];
+        let listed = Passwords::new(Secrets {
+            clients: Some(lines.into()),
+            ..Secrets::default()
+        });
+        let open = Passwords::new(Secrets::default());
+        for (user, password, expected) in [
+            ("default", "data", [true, true]),
+            ("default", "watch", [false, true]),
+            ("sentinel", "watch", [true, false]),
+            ("sentinel", "data", [false, false]),
+            ("operator", "watch", [false, false]),
+        ] {
+            let found = [&listed, &open].map(|it| it.admit(user, password.as_bytes()));
+            assert_eq!(found, expected, "{user} {password}");
         }
     }
 

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::Running;
 use crate::{
     api::directive::{self, value},
-    plugin::import::{conversion::Conversion, server},
+    plugin::import::conversion::Conversion,
 };
 
 const BUFFERS: &str = "client-output-buffer-limit";
@@ -52,17 +52,15 @@ pub(super) fn convert(job: &mut Conversion, source: Running<'_>) {
             job.set("pipeline.config", serde_json::json!({ name: changed }));
         }
     }
-    job.set(
-        "pipeline.config.maxmemory-policy",
-        master.info.text("maxmemory_policy"),
-    );
-    let renamed = &source.survey.details.renamed;
-    if !renamed.is_empty() {
-        job.omit(
-            &format!("rename-command {}", renamed.join(", ")),
-            server::COMMANDS,
+    let mut policy = master.info.text("maxmemory_policy");
+    if master.info.number("maxmemory") == 0 && policy != "noeviction" {
+        let why = format!(
+            "{policy} is not copied, because without maxmemory the source never evicts keys"
         );
+        job.omit("maxmemory-policy", why);
+        policy = "noeviction";
     }
+    job.set("pipeline.config.maxmemory-policy", policy);
 }
 
 /// The first word of a line, and its options.

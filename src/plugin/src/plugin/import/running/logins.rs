@@ -10,9 +10,11 @@ use crate::{
     plugin::{
         import::{acl, conversion::Conversion, tree},
         survey::{
+            Survey,
             credentials::{self, Password},
             material::Place,
             member::{Login, Member, Role},
+            server::Details,
         },
     },
     render::client::{PASSWORD, USERNAME},
@@ -26,6 +28,9 @@ const FLAGS: [&str; 5] = [
     "sanitize-payload",
     "skip-sanitize-payload",
 ];
+
+/// The field with the rules of the user `default`.
+const DEFAULT_RULES: &str = "defaultUserPermissions";
 
 /// An enabled user of the source.
 struct User<'a> {
@@ -63,19 +68,7 @@ impl<'a> User<'a> {
 pub(super) fn convert(job: &mut Conversion, source: Running<'_>, follows: bool, needs: &mut Needs) {
     let (survey, master) = (source.survey, source.survey.master());
     let group = tree::text(&job.metadata["name"]);
-    let mut lines = survey.details.users.clone();
-    if lines.is_empty() {
-        lines.push(assumed_user(master.login.as_ref()));
-        if let Some(refusal) = master
-            .refused
-            .get("ACL")
-            .filter(|it| it.starts_with("NOPERM"))
-        {
-            needs.obstacles.push(format!(
-                "the source's users are unknown ({refusal}); name a login that may run ACL LIST with --user and --secret"
-            ));
-        }
-    }
+    let lines = user_lines(survey, needs);
     let texts: Vec<_> = survey
         .members
         .iter()
@@ -89,6 +82,12 @@ pub(super) fn convert(job: &mut Conversion, source: Running<'_>, follows: bool, 
             description: String::new(),
         },
         is_open: false,
+        denials: survey
+            .details
+            .missing
+            .iter()
+            .flat_map(|it| [" -", it])
+            .collect(),
         // Before Redis 6.2, no rule restricts the channels.
         has_channel_rules: image::series(master.version()) >= Some((6, 2)),
     };
@@ -117,13 +116,14 @@ pub(super) fn convert(job: &mut Conversion, source: Running<'_>, follows: bool, 
             );
         }
     }
+    users.deny_missing(job, &survey.details, needs);
+    let sentinel = survey.with_role(Role::Sentinel).next();
+    if let Some(sentinel) = sentinel {
+        users.add_to_dukes(job, source, sentinel, all.first(), needs);
+    }
     needs
         .secrets
         .extend(Some(users.copy).filter(|it| !it.data.is_empty()));
-    let sentinel = survey.with_role(Role::Sentinel).next();
-    if let Some(login) = sentinel.and_then(|it| it.login.as_ref()) {
-        discovery(job, login, all.first(), needs);
-    }
     if follows {
         let login = link_login(master, &format!("{group}-source"), needs);
         tree::merge(&mut job.endpoints.source, login);
@@ -132,6 +132,19 @@ pub(super) fn convert(job: &mut Conversion, source: Running<'_>, follows: bool, 
             tree::merge(&mut job.endpoints.source["sentinel"], login);
         }
     }
+}
+
+fn user_lines(survey: &Survey, needs: &mut Needs) -> Vec<String> {
+    if !survey.details.users.is_empty() {
+        return survey.details.users.clone();
+    }
+    let refusal = survey.master().refused.get("ACL");
+    if let Some(refusal) = refusal.filter(|it| it.starts_with("NOPERM")) {
+        needs.obstacles.push(format!(
+            "the source's users are unknown ({refusal}); name a login that may run ACL LIST with --user and --secret"
+        ));
+    }
+    vec![assumed_user(survey.master().login.as_ref())]
 }
 
 /// The line that `ACL LIST` would have for the login that worked.
@@ -148,17 +161,21 @@ struct Users {
     copy: NewSecret,
     /// Whether the user `default` needs no password.
     is_open: bool,
+    /// The rules for the commands that the source lacks, each after a blank.
+    denials: String,
     has_channel_rules: bool,
 }
 
 impl Users {
     /// Fails with the reason and a remedy.
     fn add(&mut self, job: &mut Conversion, user: &User<'_>) -> Result<(), &'static str> {
-        let path = format!("user {}", user.name);
         if user.name == CLIENT_USER {
-            if !acl::is_unrestricted(&user.rules) {
-                let why = "its restrictions are not copied; give applications a user in spec.auth.users to keep them";
-                job.omit(&path, why);
+            let rules = self.permissions(job, user)?;
+            let has_channels = rules
+                .split(' ')
+                .any(|it| ["&*", "allchannels"].contains(&it));
+            if !acl::is_unrestricted(&rules) || !has_channels {
+                job.set(DEFAULT_RULES, rules);
             }
             self.is_open = user.hashes.is_empty();
             if self.is_open {
@@ -182,15 +199,79 @@ impl Users {
         if RESERVED_USERS.contains(&user.name) {
             return Err("has a name that a Pipeline reserves; rename it at the source");
         }
-        let channels = if self.has_channel_rules { "" } else { " &*" };
-        let rules = Some(format!("{}{channels}", user.rules)).filter(|it| !it.contains("db="));
-        let permissions = rules.and_then(|it| acl::permissions(job, &path, &it));
-        let permissions = permissions.ok_or(
-            "has selectors or rules that a Pipeline's user cannot have; remove them at the source",
-        )?;
+        let permissions = self.permissions(job, user)?;
         let entry = json!({ "name": user.name, "passwordSecret": self.secret(user)?, "permissions": permissions });
         job.set("auth.users", json!([entry]));
         Ok(())
+    }
+
+    fn permissions(&self, job: &mut Conversion, user: &User<'_>) -> Result<String, &'static str> {
+        let channels = if self.has_channel_rules { "" } else { " &*" };
+        let rules = Some(format!("{}{channels}{}", user.rules, self.denials));
+        let rules = rules.filter(|it| !it.contains("db="));
+        let permissions =
+            rules.and_then(|it| acl::permissions(job, &format!("user {}", user.name), &it));
+        permissions.ok_or(
+            "has selectors or rules that a Pipeline's user cannot have; remove them at the source",
+        )
+    }
+
+    /// Each copied user already has the denials. The user `default` also needs them if the source has disabled it.
+    fn deny_missing(&self, job: &mut Conversion, details: &Details, needs: &mut Needs) {
+        if !self.denials.is_empty() && job.result(DEFAULT_RULES).is_none() {
+            job.set(DEFAULT_RULES, format!("~* &* +@all{}", self.denials));
+        }
+        if !details.aliased.is_empty() {
+            needs.obstacles.push(format!(
+                "clients have called {} by the name from rename-command, which a Pipeline does not have; change those clients \
+                 and run CONFIG RESETSTAT at the source's master, or replace the directive with ACL rules",
+                details.aliased.join(", ").to_uppercase()
+            ));
+        }
+    }
+
+    /// Lets the Dukes require the Sentinels' logins. The `first` user of the servers is `default`, if that is enabled.
+    fn add_to_dukes(
+        &mut self,
+        job: &mut Conversion,
+        source: Running<'_>,
+        sentinel: &Member,
+        first: Option<&User<'_>>,
+        needs: &mut Needs,
+    ) {
+        let mut lines = source.survey.details.sentinel_users.clone();
+        if lines.is_empty() {
+            lines.push(assumed_user(sentinel.login.as_ref()));
+        }
+        let mut all: Vec<User<'_>> = lines.iter().filter_map(|it| User::parse(it)).collect();
+        all.retain(|it| {
+            !source
+                .choices
+                .without_users
+                .iter()
+                .any(|name| name == it.name)
+        });
+        // A user without a password leaves discovery open to every client.
+        if all.iter().any(|it| it.hashes.is_empty()) {
+            return;
+        }
+        let servers = first.filter(|it| it.name == CLIENT_USER);
+        for User { name, hashes, .. } in all {
+            let is_shared = |it: &User<'_>| hashes.iter().all(|hash| it.hashes.contains(hash));
+            if name == CLIENT_USER && servers.is_some_and(is_shared) {
+                job.set("auth.discovery", "Password");
+            } else if job.shards.is_none() {
+                // The servers can have a user of the same name, with another password.
+                let key = format!("{name}@sentinel");
+                let rules = String::new();
+                match self.secret(&User { name: &key, hashes, rules }) {
+                    Ok(it) => job.set("duke.users", json!([{ "name": name, "passwordSecret": it }])),
+                    Err(why) => needs.obstacles.push(format!(
+                        "the Sentinels' user {name} {why}, or leave it out with --without-user {name}"
+                    )),
+                }
+            }
+        }
     }
 
     /// The reference to all passwords of a user.
@@ -226,21 +307,6 @@ impl Users {
             keys.push(key);
         }
         Ok(json!({ "name": self.copy.name, "keys": keys }))
-    }
-}
-
-/// Dukes accept only the passwords of the user `default`, which is the `first` user if it is enabled.
-fn discovery(job: &mut Conversion, login: &Login, first: Option<&User<'_>>, needs: &mut Needs) {
-    let hash = login.password.hash();
-    let is_default = |it: &User<'_>| it.name == CLIENT_USER && it.hashes.contains(&hash.as_str());
-    if login.user == CLIENT_USER && first.is_some_and(is_default) {
-        job.set("auth.discovery", "Password");
-    } else if job.shards.is_none() {
-        needs.obstacles.push(format!(
-            "the Sentinels have a login of their own ({}), which Dukes would reject; let clients log in to the Sentinels as the \
-             servers' user default, or not at all",
-            login.user
-        ));
     }
 }
 

@@ -16,6 +16,9 @@ use crate::{
     },
 };
 
+mod access;
+mod pods;
+
 const MIB: u64 = 1 << 20;
 
 fn single(info: &str) -> Survey {
@@ -59,6 +62,22 @@ fn converted(survey: &Survey) -> (Value, String, Needs) {
     )
 }
 
+/// Merges `fields` into the pod of the first member.
+fn patch(survey: &mut Survey, fields: Value) {
+    let mut pod = json!(survey.members[0].pod);
+    crate::plugin::import::tree::merge(&mut pod, fields);
+    survey.members[0].pod = crate::kubernetes::decode::Decode::decode_value(&pod).unwrap();
+}
+
+fn limited(info: &str, resources: &Value) -> Survey {
+    let mut source = single(info);
+    patch(
+        &mut source,
+        json!({ "spec": { "containers": [{ "name": "redis", "resources": resources }] } }),
+    );
+    source
+}
+
 fn configure(survey: &mut Survey, config: &[(&str, &str)]) {
     let config = config
         .iter()
@@ -68,7 +87,10 @@ fn configure(survey: &mut Survey, config: &[(&str, &str)]) {
 
 #[test]
 fn a_plain_server_becomes_one_pod_with_its_password_and_a_volume() {
-    let mut source = single("");
+    let mut source = limited(
+        "maxmemory:104857600",
+        &json!({ "limits": { "memory": "256Mi" }, "requests": { "memory": "256Mi" } }),
+    );
     source.members[0].texts = vec![secret("shop-auth", "pw", "canary")];
     let hash = log_in(&mut source.members[0], "default").hash();
     source.details.users = vec![format!(
@@ -90,15 +112,18 @@ fn the_memory_fits_the_data_the_maxmemory_and_the_old_limit() {
         format!("maxmemory:{}", 700 * MIB),
     );
     for (info, expected, has_volume) in [
-        (String::new(), "256Mi", true),
-        (data.clone(), "1280Mi", true),
+        (format!("{data}\n{limit}"), "1280Mi", true),
         (limit.clone(), "1Gi", true),
         (
             format!("{data}\n{limit}\nmaxmemory_policy:allkeys-lfu"),
             "1Gi",
             false,
         ),
-        (format!("{data}\nvalkey_version:9.1.0"), "1280Mi", true),
+        (
+            format!("{data}\n{limit}\nvalkey_version:9.1.0"),
+            "1280Mi",
+            true,
+        ),
     ] {
         let (spec, ..) = converted(&single(&info));
         assert_eq!(
@@ -122,6 +147,42 @@ fn the_memory_fits_the_data_the_maxmemory_and_the_old_limit() {
         refusal.ends_with("has 700 MiB; pass --memory 1280Mi or more"),
         "{refusal}"
     );
+}
+
+#[test]
+fn the_group_accepts_every_write_that_a_source_without_maxmemory_would() {
+    let sizes = |request: &str, limit: &str| json!({ "requests": { "memory": request }, "limits": { "memory": limit } });
+    for (resources, request, limit, words) in [
+        (json!({}), "64Mi", None, "no memory limit, like its source"),
+        (
+            json!({ "requests": { "memory": "1Gi" } }),
+            "1Gi",
+            None,
+            "grows up to 32Gi",
+        ),
+        (
+            sizes("64Mi", "128Mi"),
+            "64Mi",
+            Some("512Mi"),
+            "512Mi instead of 128Mi",
+        ),
+        (
+            sizes("1Gi", "1Gi"),
+            "1Gi",
+            Some("1280Mi"),
+            "1280Mi instead of 1Gi",
+        ),
+    ] {
+        let (spec, messages, _) = converted(&limited("maxmemory_policy:allkeys-lru", &resources));
+        let (data, found) = (&spec["pipeline"], &spec["pipeline"]["resources"]);
+        assert_eq!(found["requests"]["memory"], request, "{resources}");
+        assert_eq!(found["limits"]["memory"].as_str(), limit, "{resources}");
+        assert_eq!(data["config"]["maxmemory-policy"], "noeviction");
+        assert!(
+            messages.contains(words) && !messages.contains("Fix this"),
+            "{messages}"
+        );
+    }
 }
 
 #[test]
@@ -151,17 +212,12 @@ fn only_changed_directives_that_a_user_may_set_are_copied() {
             ("client-output-buffer-limit", buffers),
         ],
     );
-    source.details.renamed = vec!["FLUSHALL"];
-    let (spec, messages, _) = converted(&source);
+    let (spec, ..) = converted(&source);
     let expected = json!({
         "client-output-buffer-limit": "pubsub 1 1 1", "databases": "32", "lazyfree-lazy-expire": "yes",
         "maxmemory-policy": "noeviction", "notify-keyspace-events": "xE", "save": "",
     });
     assert_eq!(spec["pipeline"]["config"], expected);
-    assert!(
-        messages.starts_with("rename-command FLUSHALL: "),
-        "{messages}"
-    );
 }
 
 #[test]
@@ -236,28 +292,35 @@ fn users_keep_their_passwords_and_none_is_printed() {
 }
 
 #[test]
-fn sentinels_become_dukes_that_accept_their_clients_or_stop_the_move() {
-    for (password, is_served) in [("same", true), ("other", false)] {
+fn sentinels_become_dukes_that_require_the_same_login() {
+    let own = |name: &str, key: &str| json!([{ "name": name, "passwordSecret": { "name": "auth", "keys": [key] } }]);
+    for (at_servers, user, password, users) in [
+        (Some("same"), "default", "same", Value::Null),
+        (Some("same"), "default", "other", own("default", "other")),
+        (Some("same"), "sentinel", "same", own("sentinel", "same")),
+        (None, "sentinel", "other", own("sentinel", "other")),
+    ] {
         let mut members = vec![
             member("a-0", Role::Master, ""),
             member("a-1", Role::Replica, ""),
             member("s-0", Role::Sentinel, ""),
         ];
-        for (index, password) in [(0, "same"), (2, password)] {
+        let servers = at_servers.map(|it| (0, "default", it));
+        for (index, user, password) in servers.into_iter().chain([(2, user, password)]) {
             members[index].texts = vec![secret("auth", password, password)];
-            log_in(&mut members[index], "default");
+            log_in(&mut members[index], user);
         }
-        let (spec, _, needs) = converted(&survey(
+        let (spec, messages, needs) = converted(&survey(
             members,
             &[("s", spec("app", "s", &[(26379, 26379)]))],
         ));
-        assert_eq!(
-            (
-                spec["auth"]["discovery"] == "Password",
-                needs.obstacles.is_empty()
-            ),
-            (is_served, is_served)
+        assert!(
+            needs.obstacles.is_empty() && !messages.contains("Fix this"),
+            "{messages}"
         );
+        assert_eq!(spec["duke"]["users"], users);
+        assert_eq!(spec["auth"]["discovery"] == "Password", users.is_null());
+        assert!(spec["auth"]["users"].is_null());
         assert_eq!(
             (&spec["pipeline"]["replicas"], &spec["duke"]["masterNames"]),
             (&json!(2), &json!(["tea"]))
@@ -348,47 +411,5 @@ fn the_image_is_an_official_one_unless_the_server_has_its_own_modules() {
             modules.is_some(),
             "{own}"
         );
-    }
-}
-
-#[test]
-fn network_policies_keep_out_and_let_in_the_same_clients() {
-    let peer = |key: &str, value: &str| json!({ "podSelector": { "matchLabels": { key: value } } });
-    let (old, web, new) = (
-        peer("app", "shop"),
-        peer("app", "web"),
-        peer("kubernetes.lol/pipeline", "shop"),
-    );
-    let policy = |pods: &Value, kind: &str, rules: Value| {
-        let spec = json!({ "podSelector": pods["podSelector"], "policyTypes": [kind], kind.to_lowercase(): rules });
-        serde_json::from_value(json!({ "metadata": { "name": "rule" }, "spec": spec })).unwrap()
-    };
-    for (policy, clients, is_refused) in [
-        (
-            policy(&old, "Ingress", json!([{ "from": [web] }])),
-            json!([web]),
-            false,
-        ),
-        (
-            policy(&old, "Ingress", json!([{ "ports": [{ "port": 6379 }] }])),
-            Value::Null,
-            false,
-        ),
-        (
-            policy(&web, "Egress", json!([{ "to": [old] }])),
-            Value::Null,
-            true,
-        ),
-        (
-            policy(&web, "Egress", json!([{ "to": [old, new] }])),
-            Value::Null,
-            false,
-        ),
-    ] {
-        let mut source = single("");
-        source.policies = vec![policy];
-        let (spec, _, needs) = converted(&source);
-        assert_eq!(spec["networking"]["networkPolicy"]["clients"], clients);
-        assert_eq!(!needs.obstacles.is_empty(), is_refused);
     }
 }

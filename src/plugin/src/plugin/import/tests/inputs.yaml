@@ -188,7 +188,7 @@
       customConfig: [hz 20, timeout 90]
       podTemplate: {spec: {nodeSelector: {pool: large}}}
       storage: {persistentVolumeClaim: {spec: {storageClassName: nvme, resources: {requests: {storage: 9Gi}}}}}
-  notes: [Dukes have no user]
+  notes: [spec.duke.users]
 - input: *sentinels
   follow: true
   spec:
@@ -197,7 +197,7 @@
         address: null
         secretName: logins
         sentinel: {addresses: ["shop-valkey-sentinel:26379"], masterName: carts, secretName: shop-valkey-sentinel-login}
-  notes: [Dukes have no user, create the Secret shop-valkey-sentinel-login]
+  notes: [spec.duke.users, create the Secret shop-valkey-sentinel-login]
 - input:
     image: {tag: 9.1.2}
     replica: {enabled: true}
@@ -205,7 +205,7 @@
     sentinel: {enabled: true, masterSet: carts, password: canary}
     haproxy: {enabled: true, service: {port: 7000}}
   spec: {noPassword: true, pipeline: {replicas: 3, image: "docker.io/valkey/valkey:9.1.2"}}
-  notes: [Dukes have no user, no proxy is needed]
+  notes: [spec.duke.users, no proxy is needed]
 - input:
     chart: valkey/valkey
     image: {tag: 9.1.2}

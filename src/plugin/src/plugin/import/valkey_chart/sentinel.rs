@@ -13,8 +13,8 @@ const UNNEEDED: &str = "sentinel.port=26379 sentinel.service.port=26379 sentinel
     preStopFailover preStopFailoverTimeoutSeconds sentinel.minReadySeconds startupTimeoutSeconds initialTopologyWaitSeconds \
     restartFailoverWaitSeconds masterRecordRefreshSeconds orphanCheckSeconds";
 
-const LOGIN: &str = "Dukes have no user `sentinel`; remove that login from the clients, or set spec.auth.discovery to Password \
-                     and let them log in as `default`";
+const LOGIN: &str =
+    "its login is not converted; add the user `sentinel` and its Secret to spec.duke.users";
 
 /// Must precede the conversion of the data pods, whose placement the Sentinels inherit.
 pub(super) fn convert(job: &mut Conversion) {

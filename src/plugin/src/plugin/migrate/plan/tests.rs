@@ -10,8 +10,7 @@ use crate::{
 };
 
 fn source() -> Survey {
-    let mut outside = spec("app", "shop", &[(6379, 6379)]);
-    outside["type"] = "LoadBalancer".into();
+    let outside = spec("app", "shop", &[(6379, 6379), (7000, 6379)]);
     let services = [
         ("shop", spec("app", "shop", &[(6379, 6379)])),
         ("outside", outside),
