@@ -168,13 +168,11 @@ async fn a_redis_cluster_moves_in_without_losing_a_write() -> Result<()> {
         .await?;
         demo.planned(&mut writers, "cut over", async {
             let printed = demo.plugin("promote demo --service old=Master").await?;
-            let pause = printed.split_once("accepts writes, ");
-            let pause = pause.and_then(|(_, rest)| rest.split_once(" s after the fence"));
+            let pause = printed.rsplit_once("Writes waited for ");
+            let pause = pause.and_then(|(_, rest)| rest.split_once(" s."));
             let (seconds, _) = pause.with_context(|| printed.clone())?;
             figure("write pause: fence to three serving shards, s", seconds);
-            demo.kubectl("delete statefulset,pods -l app=old --now --ignore-not-found")
-                .await
-                .map(drop)
+            Ok(())
         })
         .await?;
         step("repeat the command and remove the section", async {

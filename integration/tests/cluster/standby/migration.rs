@@ -7,6 +7,9 @@ use self::scene::{Application, Move};
 use crate::bed::{Bed, SETTLE};
 
 mod chart;
+mod interrupted;
+#[path = "leaving.rs"]
+mod leaving;
 mod plain;
 mod scene;
 

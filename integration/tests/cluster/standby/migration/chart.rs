@@ -36,13 +36,29 @@ echo "{ apiVersion: v2, name: shop, version: 2.0.0, dependencies: [
   { name: pipeline, alias: redis, version: 0.1.0, repository: 'file://$REPOSITORY/charts/pipeline' }] }" > shop/Chart.yaml
 "#;
 
+/// The adopting upgrade also changes a directive.
+const EDIT: &str = r#"
+sed -i 's/^  mode: store$/  mode: cache/' shop/values.yaml
+policy() { kubectl get pipeline shop-redis -o jsonpath='{.spec.pipeline.config.maxmemory-policy}'; }
+[ "$(policy)" != allkeys-lru ]
+"#;
+
+/// Helm would ignore that change.
+const REFUSED: &str = r"
+helm dependency update ./shop
+if helm upgrade shop ./shop 2> error; then exit 1; fi
+grep first-apply-the-rendered-manifest-with-kubectl error
+";
+
 const AFTER: &str = r#"
 helm get manifest shop | grep 'kind: Pipeline'
+[ "$(policy)" = allkeys-lru ]
 [ -z "$(kubectl get deployment shop-redis-master --ignore-not-found -o name)" ]
 kubectl get secret shop-redis
 helm upgrade shop ./shop --wait
 # As after a failed upgrade with --rollback-on-failure.
 helm rollback shop 1
+[ "$(policy)" = allkeys-lru ]
 helm upgrade shop ./shop --wait
 [ "$(kubectl get service shop-redis-master -o jsonpath='{.metadata.uid} {.spec}')" = "$(cat routing)" ]
 [ "$(kubectl get pod pipeline-shop-redis-0 -o jsonpath='{.metadata.uid}')" = "$(cat pod)" ]
@@ -55,6 +71,19 @@ helm get manifest shop-redis | grep 'kind: Pipeline'
 helm uninstall shop
 kubectl get secret/shop-redis service/shop-redis-master
 "#;
+
+/// The rollback adds a revision while the Service and the Secret are out of the release.
+const UNDO: &str = r"
+helm get manifest shop > manifest
+kubectl pipeline migrate service/shop-redis-master --yes
+helm rollback shop 1
+if helm get manifest shop | grep 'kind: Secret'; then exit 1; fi
+kubectl pipeline migrate service/shop-redis-master --undo --yes
+for revision in 1 2; do helm get manifest shop --revision $revision | cmp - manifest; done
+helm upgrade shop ./shop --wait
+helm rollback shop --wait
+kubectl get secret/shop-redis service/shop-redis-master
+";
 
 /// Installs the chart, moves its Redis by the guide's first step, and types `rest` of the guide's steps.
 async fn follow_guide(namespace: &str, flags: &str, rest: fn(&[String]) -> String) -> Result<()> {
@@ -77,18 +106,20 @@ async fn follow_guide(namespace: &str, flags: &str, rest: fn(&[String]) -> Strin
     shop.group.end().await
 }
 
-fn exchange(steps: &[String]) -> String {
-    [BETWEEN, &steps[1], &steps[2], AFTER].join("\n")
-}
-
 #[tokio::test(flavor = "multi_thread")]
 async fn a_subchart_is_exchanged_for_ours_as_the_guide_says() -> Result<()> {
-    follow_guide("migration-helm", "", exchange).await
+    follow_guide("migration-helm", "", |steps| {
+        [BETWEEN, &steps[1], EDIT, &steps[2], AFTER].join("\n")
+    })
+    .await
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_subchart_of_a_release_from_helm_3_is_exchanged() -> Result<()> {
-    follow_guide("migration-helm-3", "--server-side=false", exchange).await
+    follow_guide("migration-helm-3", "--server-side=false", |steps| {
+        [BETWEEN, &steps[1], EDIT, REFUSED, &steps[5], AFTER].join("\n")
+    })
+    .await
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -98,4 +129,13 @@ async fn the_redis_of_a_third_partys_chart_is_turned_off_as_the_guide_says() -> 
         ["ln -s $REPOSITORY/charts .", &steps[3], &upgrade, EXTERNAL].join("\n")
     })
     .await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_undo_restores_every_revision_of_the_release() -> Result<()> {
+    let bed = Bed::get().await?;
+    let shop = Move::begin(&bed, "migration-helm-undo", "").await?;
+    shop.typed(&format!("INSTALL_FLAGS={INSTALL}{UNDO}"))
+        .await?;
+    shop.group.end().await
 }

@@ -39,8 +39,9 @@ async fn a_plain_deployment_is_moved_despite_mistakes_and_interruptions() -> Res
     shop.start(Application::of_service("redis-py", "shop", 6379))
         .await?;
     shop.typed(REFUSALS).await?;
-    let interrupted =
-        format!("{INTERRUPT}interrupt Created; interrupt 'in sync, and'; interrupt Fenced");
+    let interrupted = format!(
+        "{INTERRUPT}interrupt Created; interrupt 'in sync, and'; interrupt 'waiting for job'"
+    );
     shop.typed(&interrupted).await?;
     shop.migrate("service/shop").await?;
     // The old manifests must not lead applications back.
@@ -80,10 +81,18 @@ async fn a_stateful_set_is_moved_and_moved_back() -> Result<()> {
     let after = r#"
         [ "$(kubectl get pipeline shop -o jsonpath='{.spec.pipeline.config.notify-keyspace-events}')" = xE ]
         refused 'pass --yes' migrate service/shop --undo
-        kubectl pipeline migrate service/shop --undo --yes
-        kubectl get pvc data-pipeline-shop-0
-        refused 'remains from an earlier pipeline/shop' migrate service/shop --yes"#;
+        kubectl pipeline migrate service/shop --undo --yes"#;
     shop.typed(after).await?;
     shop.await_writes().await?;
+    shop.has_writes_in("ask shop-0 KEYS 'write:*'").await?;
+    shop.migrate("service/shop").await?;
+    shop.has_every_write("shop").await?;
+    let discarded = "
+        kubectl pipeline migrate service/shop --undo --discard-writes --yes
+        kubectl get pvc data-pipeline-shop-0
+        refused 'remains from an earlier pipeline/shop' migrate service/shop --yes";
+    shop.typed(discarded).await?;
+    shop.await_writes().await?;
+    shop.has_no_error_reply()?;
     shop.group.end().await
 }

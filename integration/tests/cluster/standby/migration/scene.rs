@@ -182,10 +182,11 @@ impl<'a> Move<'a> {
         );
         let printed = self.typed(&command).await?;
         ensure!(
-            printed.contains("Took over") && !printed.contains(PASSWORD),
+            printed.contains("serves the clients") && !printed.contains(PASSWORD),
             "{printed}"
         );
         self.await_writes().await?;
+        self.has_no_error_reply()?;
         for writer in &self.writers {
             let gap = longest(&writer.acknowledged, began).unwrap_or_default();
             let name = format!(
@@ -196,6 +197,16 @@ impl<'a> Move<'a> {
         }
         let again = self.typed(&command).await?;
         ensure!(printed.ends_with(&again), "{again}");
+        Ok(())
+    }
+
+    /// A queue worker survives a closed connection, but exits when a write is refused.
+    pub(super) fn has_no_error_reply(&self) -> Result<()> {
+        let log = fs::read_to_string(self.folder.path().join("log"))?;
+        let replies = ["NOREPLICAS", "READONLY", "ReadOnlyError", "ResponseError"];
+        let mut lines = log.lines();
+        let refusal = lines.find(|line| replies.iter().any(|it| line.contains(it)));
+        ensure!(refusal.is_none(), "a client was refused: {refusal:?}");
         Ok(())
     }
 
