@@ -112,7 +112,11 @@ async fn a_group_of_another_operator_is_moved_as_the_guide_says() -> Result<()> 
         &steps[1]
             .replace("shop-redis-master", "rfs-shop")
             .replace("shop-redis", "shop")
-            .replace("--follow", "--follow --name shop"),
+            // The source has no memory limit, which the command lists for review.
+            .replace(
+                "--follow > shop.yaml",
+                "--follow --name shop > shop.yaml || [ $? = 3 ]",
+            ),
     )
     .await?;
     shop.typed("kubectl wait pipeline/shop --for=condition=Ready --timeout=5m")
