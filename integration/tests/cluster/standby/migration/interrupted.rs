@@ -27,6 +27,17 @@ kubectl wait pipeline/shop --for=condition=Following --timeout=5m
 kubectl pipeline promote shop --prepare
 ";
 
+/// Deletes pods once the Job has paused the source, and prints the output of the command, which has to fail.
+const CRASH: &str = r#"
+crash() {
+  kubectl pipeline migrate service/shop --yes > printed 2>&1 &
+  retry 'kubectl get pipeline shop -o jsonpath={.spec.standby.fencedAt} | grep .'
+  kubectl delete pod "$@" --grace-period=1
+  if wait $!; then return 1; fi
+  cat printed
+}
+"#;
+
 const START_SENTINELS: &str = r"
 kubectl rollout status statefulset/shop-redis-node --timeout=5m
 fill shop-redis-node-0 1000 100
@@ -126,6 +137,34 @@ async fn writes_continue_at_the_source_if_the_promotion_stalls() -> Result<()> {
     shop.group.end().await
 }
 
+/// Without an operator, the Job keeps the source paused, so that each crash falls into the pause.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_crash_during_the_pause_loses_no_write() -> Result<()> {
+    let bed = Bed::alone().await?;
+    let mut shop =
+        Move::begin(&bed, "interrupted-crash", include_str!("stateful_set.yaml")).await?;
+    shop.typed("kubectl rollout status statefulset/shop --timeout=5m")
+        .await?;
+    shop.start(Application::of_service("redis-py", "shop", 7000))
+        .await?;
+    shop.typed(PREPARE).await?;
+    for victim in ["-l job-name=switchover-shop", "shop-0"] {
+        bed.scale_operator(0).await?;
+        let printed = shop.typed(&format!("{CRASH}crash {victim}")).await;
+        bed.scale_operator(2).await?;
+        let printed = printed?;
+        ensure!(printed.contains("was taken back"), "{printed}");
+        shop.await_writes().await?;
+        shop.has_writes_in("ask shop-0 KEYS 'write:*'").await?;
+        bed.operator_leads().await?;
+        shop.typed("kubectl pipeline promote shop --prepare")
+            .await?;
+    }
+    shop.migrate("service/shop").await?;
+    shop.has_every_write("shop").await?;
+    shop.group.end().await
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn sentinels_move_in_and_back() -> Result<()> {
     let bed = Bed::get().await?;
@@ -138,6 +177,11 @@ async fn sentinels_move_in_and_back() -> Result<()> {
     shop.start(application).await?;
     stepwise(&mut shop, "service/shop-redis").await?;
     shop.has_every_write("shop-redis").await?;
+    // A Service that still selected one pod would not follow a failover.
+    shop.typed(
+        "retry '! kubectl get service shop-redis -o jsonpath={.spec.selector} | grep pod-name'",
+    )
+    .await?;
     stepwise(&mut shop, "service/shop-redis --undo").await?;
     shop.typed(HAS_SENTINELS).await?;
     shop.await_writes().await?;
