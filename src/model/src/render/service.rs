@@ -35,7 +35,7 @@ pub const DUKE: &str = "duke";
 pub const METRICS: &str = "metrics";
 
 /// The label by which a Service selects one pod of a StatefulSet.
-pub(super) const POD_NAME: &str = "statefulset.kubernetes.io/pod-name";
+pub const POD_NAME: &str = "statefulset.kubernetes.io/pod-name";
 
 /// The target of the Dukes' port of `pipeline-<NAME>`: a name that no container's port has.
 const NO_POD_DUKE: &str = "no-pod-duke";

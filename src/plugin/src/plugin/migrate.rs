@@ -253,6 +253,7 @@ async fn carry_out(
         to: servers::receiving(cluster, &group).await?,
         services: services.iter().map(|it| json!(it)).collect(),
         probes: record.probes(group.view().spec.tls.is_some()),
+        bypasses: Vec::new(),
         dukes: Vec::new(),
         changes: workloads::stop(&record.workloads, &record.old_pods(cluster).await?),
         master_name: None,
@@ -307,7 +308,13 @@ async fn admit_link(cluster: &Cluster, group: &Group, record: &Record) -> anyhow
         1
     }));
     pods.extend(inventory::pods(cluster, group).await?);
-    Box::pin(access::admit(cluster, group, &pods)).await
+    Box::pin(access::admit(
+        cluster,
+        group,
+        &inventory::owner(group),
+        &pods,
+    ))
+    .await
 }
 
 /// Without `spec.standby`, the operator would report a Service that it has not adopted yet.

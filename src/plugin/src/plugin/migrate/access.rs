@@ -13,7 +13,6 @@ use kube::{
 };
 use serde_json::{Value, json};
 
-use super::inventory;
 use crate::{
     api::{label, mover::TASK},
     kubernetes::decode::Decode as _,
@@ -77,17 +76,24 @@ fn specs(pods: &[Pod], policies: &[NetworkPolicy]) -> Vec<Value> {
     specs
 }
 
-pub(super) async fn admit(cluster: &Cluster, group: &Group, pods: &[Pod]) -> anyhow::Result<()> {
+/// The policies are deleted with their `owner`.
+pub(super) async fn admit(
+    cluster: &Cluster,
+    group: &Group,
+    owner: &Value,
+    pods: &[Pod],
+) -> anyhow::Result<()> {
     let api = cluster.api::<NetworkPolicy>();
     let policies = api.list(&ListParams::default()).await;
     let policies = policies.context("listing NetworkPolicies")?.items;
     for spec in specs(pods, &policies) {
-        let digest = hash::digest(json!([group.metadata().uid, spec]).to_string().as_bytes());
+        let digest = hash::digest(json!([owner["uid"], spec]).to_string().as_bytes());
         let name = format!("move-{}-{}", group.name(), &digest[..8]);
         if policies.iter().any(|it| it.name_any() == name) {
             continue;
         }
-        let metadata = json!({ "name": name, "labels": { MOVE: group.name() }, "ownerReferences": [inventory::owner(group)] });
+        let metadata =
+            json!({ "name": name, "labels": { MOVE: group.name() }, "ownerReferences": [owner] });
         let policy = NetworkPolicy::decode_value(&json!({ "metadata": metadata, "spec": spec }))?;
         let created = api.create(&edit::post_parameters(), &policy).await;
         created.context("creating a NetworkPolicy that admits the pods of the move")?;

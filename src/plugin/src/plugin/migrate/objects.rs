@@ -43,6 +43,7 @@ pub(super) async fn check(cluster: &Cluster, plan: &Plan) -> anyhow::Result<()> 
         to: Vec::new(),
         services: record.services.clone(),
         probes: Vec::new(),
+        bypasses: Vec::new(),
         dukes: Vec::new(),
         changes: workloads::stop(&record.workloads, &record.old_pods(cluster).await?),
         master_name: None,

@@ -307,7 +307,7 @@ impl fmt::Display for Plan {
             .iter()
             .map(|it| format!("service/{} ({:?})", it.name, it.target));
         steps.push(format!(
-            "Pause writes for about a second, promote the standby, and take over {}.",
+            "Pause writes for a second or two, promote the standby, and take over {}.",
             services.collect::<Vec<_>>().join(", ")
         ));
         steps.push(if record.workloads.is_empty() {

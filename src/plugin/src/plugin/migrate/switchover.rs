@@ -26,7 +26,7 @@ use self::{
 };
 use super::{inventory, record::Record};
 use crate::{
-    api::{FollowStage, Promote},
+    api::{FollowStage, Promote, label},
     kubernetes::decode::Decode as _,
     plugin::{
         cluster::Cluster,
@@ -39,11 +39,13 @@ use crate::{
         },
         survey::{self, member::Role},
     },
+    render::service::POD_NAME,
 };
 
 pub(super) mod job;
 mod keys;
 pub(super) mod script;
+mod settle;
 mod side;
 
 const POLL: Duration = Duration::from_millis(10);
@@ -51,10 +53,8 @@ const SECOND: Duration = Duration::from_secs(1);
 const MINUTE: Duration = Duration::from_mins(1);
 /// How long the promotion may take. The rest of the pause is a margin.
 const PROMOTION_MAX: Duration = PAUSE.saturating_sub(Duration::from_secs(5));
-/// kube-proxy applies a change within a second.
-const ROUTING_MAX: Duration = Duration::from_millis(1500);
-/// An old proxy needs a few health checks to find the promoted master.
-const PROXY_MAX: Duration = Duration::from_secs(2);
+/// kube-proxy applies a change within a second, unless its node is busy.
+const ROUTING_MAX: Duration = Duration::from_millis(2500);
 /// Cluster clients ask for the slot map only after a failure, so their connections are closed repeatedly.
 const REDIRECTS: u32 = 8;
 const REDIRECT_INTERVAL: Duration = Duration::from_millis(400);
@@ -127,13 +127,21 @@ impl Switchover<'_> {
             return Ok(outcome);
         }
         tolerate(self.from.run(Step::Hold, None).await);
+        if !self.script.is_return {
+            self.select_master(&mut pending).await;
+        }
         self.switch(&pending).await?;
+        let switched = Instant::now();
         let waited = Box::pin(self.retire()).await?;
         if self.script.is_return {
             // The operator may have repaired a Service before it saw that the Service had left.
             pending = self.pending_services().await?;
             self.switch(&pending).await?;
-            Box::pin(self.settle()).await;
+            Box::pin(settle::run(self.script, &mut self.to, switched)).await;
+            let bypassed = self.script.bypasses.iter();
+            let bypassed = bypassed.map(|it| Service::decode_value(&it.service));
+            self.switch(&bypassed.collect::<Result<Vec<_>, _>>()?)
+                .await?;
         }
         let waited = waited.map(|it| format!(" Writes waited for {:.1} s.", it.as_secs_f64()));
         Ok(format!(
@@ -281,6 +289,9 @@ impl Switchover<'_> {
                 let mut record = Record::of(&group)?.context("the group has lost its record")?;
                 record.is_stale = true;
                 record.save(self.cluster, &group).await?;
+                // The source takes the writes again, so the group's own Service must not.
+                let fence = json!({ "readOnly": true });
+                group.change(self.cluster, fence).await?;
             }
         }
         let resume = async || {
@@ -294,6 +305,21 @@ impl Switchover<'_> {
             ". Not every server confirmed the end of its pause; if writes hang, repeat the command"
         };
         Ok(Some(format!("the switchover was taken back: {why}{doubt}")))
+    }
+
+    /// The master may not have its role label yet, so the Services select it by name until the operator adopts them.
+    async fn select_master(&mut self, services: &mut [Service]) {
+        let masters = self.to.writable_masters().await;
+        let Some(master) = self.script.to.iter().find(|it| masters == [it.address]) else {
+            return;
+        };
+        let specs = services.iter_mut().filter_map(|it| it.spec.as_mut());
+        for selector in specs.filter_map(|it| it.selector.as_mut()) {
+            if selector.get(label::ROLE).map(String::as_str) == Some(label::ROLE_MASTER) {
+                selector.remove(label::ROLE);
+                selector.insert(POD_NAME.to_owned(), master.pod.clone());
+            }
+        }
     }
 
     /// All at once, because kube-proxy applies a second change only a second later.
@@ -332,12 +358,7 @@ impl Switchover<'_> {
             }
             pending.is_empty()
         };
-        let margin = if self.script.is_return {
-            PROXY_MAX
-        } else {
-            Duration::ZERO
-        };
-        within(ROUTING_MAX + margin, is_routed).await;
+        within(ROUTING_MAX, is_routed).await;
         let waited = self.paused.map(|it| it.elapsed());
         if self.from.has(Step::Redirect) {
             for _ in 0..REDIRECTS {
@@ -355,37 +376,6 @@ impl Switchover<'_> {
         // The reply is a closed connection.
         self.from.run(Step::Shutdown, None).await.ok();
         Ok(waited)
-    }
-
-    /// Gives the old deployment its own addresses and settings, once its Services and DNS names lead to it again.
-    async fn settle(&mut self) {
-        let master = self.script.to.iter().find(|it| it.role == Role::Master);
-        if let Some((master, name)) = master.zip(self.script.master_name.as_ref()) {
-            let resolves = async || {
-                sleep(POLL * 10).await;
-                Box::pin(side::connect(master, name)).await.is_ok()
-            };
-            // The old Sentinels may have failed over meanwhile, which must stand.
-            if within(MINUTE * 2, resolves).await
-                && self.to.marks().await.is_ok()
-                && !self.to.has_promoted_replica().await
-            {
-                tolerate(self.to.run(Step::Rename, None).await);
-            }
-        }
-        if self.to.has(Step::Settle)
-            && let Ok(marks) = self.to.marks().await
-        {
-            // Replicas reconnect and acknowledge once a second.
-            sleep(SECOND * 2).await;
-            let marks = self.to.marks().await.unwrap_or(marks);
-            within(START_MAX, async || {
-                self.to.have_replicas_reached(&marks).await
-            })
-            .await;
-            sleep(SECOND).await;
-            tolerate(self.to.run(Step::Settle, None).await);
-        }
     }
 }
 

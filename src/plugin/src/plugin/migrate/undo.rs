@@ -3,7 +3,7 @@
 //! After the switchover, the old pods start again and copy the group's data. No Service leads to them until a second
 //! switchover, so the group serves whatever goes wrong before that.
 
-use anyhow::{anyhow, bail, ensure};
+use anyhow::{Context as _, anyhow, bail, ensure};
 use kube::ResourceExt as _;
 use serde_json::json;
 use tokio::time::{sleep, timeout};
@@ -33,6 +33,7 @@ use crate::{
     },
 };
 
+mod bypass;
 mod restart;
 mod topology;
 
@@ -134,7 +135,7 @@ async fn propose(
     }
     say(&format!(
         "1. Start the old servers, and replace their data with that of {group}.\n\
-         2. Pause writes for about a second, and return the Services to the old servers.\n\
+         2. Pause writes for a second or two, and return the Services to the old servers.\n\
          3. Delete {group} and its PVCs. Clients of its own Services lose their server.\n\n"
     ))?;
     agree(arguments.yes).await
@@ -151,6 +152,16 @@ async fn go_back(
     let started = restart::run(cluster, group, record, transfer, hints, &mut settings);
     let old = Box::pin(started).await?;
     let (to, master_name) = topology::servers(&old, record, &settings)?;
+    let old_pods = record.old_pods(cluster).await?;
+    let (services, bypasses) = if group.is_sharded() {
+        (record.services.clone(), Vec::new())
+    } else {
+        let members: Vec<_> = old.members().collect();
+        let mut all = members.iter().zip(&to);
+        let master = all.find(|it| it.1.role == Role::Master);
+        let (master, _) = master.context("no old server is running")?;
+        bypass::plan(record, &old_pods, &members, master)?
+    };
     let mut from = servers::departing(cluster, group).await?;
     if transfer != Transfer::None {
         Box::pin(check_group(cluster, group, record, &from)).await?;
@@ -166,8 +177,9 @@ async fn go_back(
         transfer,
         from,
         to,
-        services: record.services.clone(),
+        services,
         probes: record.probes(true),
+        bypasses,
         dukes: dukes
             .map(|it| delete("Pod", &it.name_any(), Some(1)))
             .collect(),
@@ -180,7 +192,7 @@ async fn go_back(
     };
     // The Job deletes the record with the group, so nothing may be left for a repeated command.
     helm::restore(cluster, record).await?;
-    let outcome = Box::pin(job::run(cluster, group, &old.pods(), &script)).await?;
+    let outcome = Box::pin(job::run(cluster, group, &old_pods, &script)).await?;
     if record.switched(cluster).await? > 0 {
         return Err(anyhow!(outcome));
     }

@@ -111,7 +111,7 @@ pub(super) fn selected<'a>(service: &'a Service, pods: &'a [Pod]) -> impl Iterat
 }
 
 /// Each port of a Service with each pod and port that it leads to. Like Kubernetes, this omits a pod that lacks a named target.
-pub(super) fn targets<'a>(
+pub(in crate::plugin) fn targets<'a>(
     service: &'a Service,
     pods: &'a [Pod],
 ) -> impl Iterator<Item = (&'a ServicePort, &'a Pod, u16)> {

@@ -6,10 +6,10 @@ use anyhow::{Context as _, bail};
 use k8s_openapi::api::core::v1::{ContainerStateTerminated, Pod};
 use kube::{
     Resource as _, ResourceExt as _,
-    api::{DeleteParams, DynamicObject, ListParams, LogParams, PostParams},
+    api::{DynamicObject, ListParams, LogParams, PostParams},
 };
 use serde_json::{Value, json};
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 
 use super::script::{Action, Change, Script, Transfer, resource};
 use crate::{
@@ -170,8 +170,6 @@ pub(in crate::plugin) async fn run(
         data.with_context(|| format!("{group} has no data pod"))?,
         script.transfer,
     )?;
-    let pods = [old, &own, std::slice::from_ref(&pod)].concat();
-    Box::pin(access::admit(cluster, group, &pods)).await?;
     let template = json!({
         "metadata": { "labels": pod.metadata.labels, "annotations": pod.metadata.annotations },
         "spec": pod.spec,
@@ -186,6 +184,9 @@ pub(in crate::plugin) async fn run(
     let job = ("batch", json!({ "kind": "Job", "spec": spec }));
     let job = Box::pin(create(cluster, job, &json!({ "name": name }), false)).await?;
     let owner = json!({ "apiVersion": "batch/v1", "kind": "Job", "name": name, "uid": job.uid() });
+    // The Job of a return outlives the group.
+    let pods = [old, &own, std::slice::from_ref(&pod)].concat();
+    Box::pin(access::admit(cluster, group, &owner, &pods)).await?;
     let metadata = json!({ "name": name, "ownerReferences": [owner] });
     for object in belongings(&name, script) {
         Box::pin(create(cluster, object, &metadata, false)).await?;
@@ -217,7 +218,10 @@ pub(in crate::plugin) async fn finish(
         let Some(job) = job.context("reading the switchover's Job")? else {
             return Ok(None);
         };
-        let pods = cluster.pods.list(&own).await.context("listing pods")?.items;
+        let mut pods = cluster.pods.list(&own).await.context("listing pods")?.items;
+        // The pod of an earlier Job may not be deleted yet.
+        let uid = job.metadata.uid.as_ref();
+        pods.retain(|pod| pod.owner_references().iter().any(|it| Some(&it.uid) == uid));
         let ends = || pods.iter().filter_map(ended);
         let outcome = ends().find(|it| it.exit_code == 0);
         let conditions = job.data["status"]["conditions"].as_array();
@@ -267,24 +271,16 @@ async fn last_line(cluster: &Cluster, pod: &Pod) -> String {
         .unwrap_or_default()
 }
 
-/// Waits until the names are free for the next Job.
+/// Frees the names for the next Job.
 async fn remove(cluster: &Cluster, name: &str) -> anyhow::Result<()> {
-    let api = jobs(cluster);
-    let removed = async {
-        api.delete(name, &DeleteParams::foreground()).await?;
-        for (api, kind) in [
-            ("", "ServiceAccount"),
-            ("", "Secret"),
-            (RBAC, "Role"),
-            (RBAC, "RoleBinding"),
-        ] {
-            super::apply(cluster, &Change::new(api, kind, name, Action::Delete(None))).await?;
-        }
-        while api.get_metadata_opt(name).await?.is_some() {
-            sleep(POLL / 10).await;
-        }
-        anyhow::Ok(())
-    };
-    let removed = timeout(START_MAX, Box::pin(removed)).await;
-    removed?.with_context(|| format!("deleting job/{name}"))
+    for (api, kind) in [
+        ("", "ServiceAccount"),
+        ("", "Secret"),
+        (RBAC, "Role"),
+        (RBAC, "RoleBinding"),
+        ("batch", "Job"),
+    ] {
+        super::apply(cluster, &Change::new(api, kind, name, Action::Delete(None))).await?;
+    }
+    Ok(())
 }

@@ -42,6 +42,7 @@ pub(in crate::plugin) struct Script {
     pub(in crate::plugin) services: Vec<Value>,
     /// The addresses of those that clients must find switched when their connections close.
     pub(in crate::plugin) probes: Vec<SocketAddr>,
+    pub(in crate::plugin) bypasses: Vec<Bypass>,
     /// The Dukes, which a Sentinel client would keep asking for as long as they run.
     pub(in crate::plugin) dukes: Vec<Change>,
     /// What stops the side that the clients have left.
@@ -50,6 +51,15 @@ pub(in crate::plugin) struct Script {
     pub(in crate::plugin) master_name: Option<String>,
     /// The words of `AUTH` for reading the group's keys.
     pub(in crate::plugin) client_login: Vec<String>,
+}
+
+/// The Service of an old proxy, which a return first leads straight to the master.
+#[derive(Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub(in crate::plugin) struct Bypass {
+    /// As it is to be written once the proxies have found the master.
+    pub(in crate::plugin) service: Value,
+    pub(in crate::plugin) proxies: Vec<SocketAddr>,
 }
 
 /// How the last writes reach the other side.

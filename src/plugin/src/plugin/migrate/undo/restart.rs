@@ -186,12 +186,8 @@ async fn follow(cluster: &Cluster, group: &Group, old: &mut Source) -> anyhow::R
     let own = servers::running(cluster, group).await?;
     let master = own.iter().find(|it| servers::is_master(it));
     let master = master.with_context(|| format!("{group} has no master"))?;
-    Box::pin(access::admit(
-        cluster,
-        group,
-        &[old.pods(), own.clone()].concat(),
-    ))
-    .await?;
+    let (owner, pods) = (inventory::owner(group), [old.pods(), own.clone()].concat());
+    Box::pin(access::admit(cluster, group, &owner, &pods)).await?;
     let password = servers::password(cluster, master, Identity::Replica).await?;
     let has_tls = group.view().spec.tls.is_some();
     let mut state = old
