@@ -53,9 +53,10 @@ pub(super) const fn of(subject: Subject) -> &'static str {
              For shards, `readOnly` fences another ShardedPipeline, and the gap is that of the slowest shard."
         }
         Subject::Migration => {
-            "`kubectl pipeline migrate` moves one Redis 7.2 pod with incompressible 1 KB values into a group of one pod with a PVC. \
-             The time includes the start of all pods, whose images are on the nodes. redis-py on its default settings writes every \
-             5 ms through the old Service. Rows have up to three samples."
+            "`kubectl pipeline migrate` moves Redis 7.2 with incompressible 1 KB values into a group, and `--undo` moves it back. The \
+             Sentinel source has three servers and three Sentinels. The times of the commands include the start of all pods, whose \
+             images are on the nodes. redis-py on its default settings writes every 5 ms through the old Service. Rows have up to \
+             three samples. The gap is mostly kube-proxy's, which applies at most one change a second."
         }
         Subject::ClusterClients => {
             "Gaps of cluster clients in pods, with the [guide's settings](sharding.md#connect). Each writes every 10 ms. \
