@@ -30,7 +30,6 @@ pub(crate) mod service;
 mod switchover;
 pub(crate) mod tunnel;
 
-use std::future::pending;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};
@@ -237,7 +236,8 @@ impl Relay {
             self.phase.send_replace(Phase::StandsIn);
             self.metrics.begin_relay();
             info!(master = %*leads_to.borrow(), "relaying clients to the new master");
-            pending::<()>().await;
+            // A TLS client without a server name looks like one of the group's own programs, and still reaches this server.
+            self.late.cut_off_writers().await;
         };
         tokio::select! {
             () = self.serve(&mut listener, until) => {}

@@ -99,7 +99,7 @@ impl LateClients {
     }
 
     /// Disconnects applications whenever the server has answered `READONLY` again. Most client libraries keep such a connection.
-    async fn cut_off_writers(&self) -> ! {
+    pub(super) async fn cut_off_writers(&self) -> ! {
         let server = KeptLink::new(self.server.clone(), self.users.clone());
         let mut handled = None;
         loop {

@@ -445,6 +445,22 @@ fn by_tls_those_are_passed_on_who_name_the_host_they_look_for() {
     assert_eq!(&answer, b"answer");
 }
 
+#[test]
+fn a_writer_that_reaches_the_former_master_is_disconnected_while_other_clients_prolong_the_relay() {
+    let scene = scene("unnamed", &[]);
+    scene.successor.ask(&["REPLICAOF", "NO", "ONE"]);
+    scene.duke.move_master();
+    scene.agent.logs("relaying clients");
+    // The relay connects a TLS client without a server name to this address.
+    let mut writer = TcpStream::connect((Ipv4Addr::LOCALHOST, scene.agent.server.port())).unwrap();
+    wait_for("the writer to be disconnected", || {
+        is_passed_on(&scene, "a");
+        ask(&mut writer, &["SET", "b", "1"]).is_none()
+    });
+    scene.agent.logs("the former master rejected writes");
+    wait_for("a relayed write", || is_passed_on(&scene, "c"));
+}
+
 /// Announces a switchover, as the operator does.
 fn prepare(scene: &Scene) {
     scene.duke.replace_successor(scene.agent.server);
