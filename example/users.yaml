@@ -21,7 +21,7 @@ spec:
     users:
       - name: reader
         passwordSecret: { name: shared-users, keys: [reader] }
-        commands: { allow: ["@read", "@connection"], deny: [keys, scan, randomkey] }
+        commands: { allow: ["@read", "@connection"] }
         keys: { readOnly: ["app:*"] }
       - name: worker
         passwordSecret: { name: shared-users, keys: [worker, worker-next] }

@@ -12,8 +12,11 @@ use crate::{
     users::{log_in, resolved, said, server_with},
 };
 
-/// Commands that every server has, and that reveal or delete the values of other users.
-const IGNORE_PATTERNS: [&str; 10] = [
+/// Commands that every server has, and that reveal or delete the keys of other users.
+const IGNORE_PATTERNS: [&str; 13] = [
+    "KEYS *",
+    "SCAN 0",
+    "RANDOMKEY",
     "SLOWLOG GET",
     "FLUSHALL",
     "FLUSHDB",
@@ -34,7 +37,7 @@ fn user(name: &str, permissions: &str) -> Value {
 async fn a_user_with_key_patterns_neither_reads_nor_deletes_other_values() {
     let users = [
         user("shop", "+@all ~shop:*"),
-        user("named", "+slowlog +@all +flushdb ~shop:*"),
+        user("named", "+slowlog +@all +flushdb +scan ~shop:*"),
     ];
     let users = resolved(&json!({ "users": users }));
     let mut server = server_with("confined", &users).await;
@@ -67,8 +70,8 @@ async fn a_user_with_key_patterns_neither_reads_nor_deletes_other_values() {
         }
         for words in [
             "SET shop:a 1",
-            "KEYS *",
-            "SCAN 0",
+            "EXPIRE shop:a 600",
+            "DEL shop:b",
             "INFO",
             "SORT shop:list",
             "FUNCTION LIST",
@@ -80,19 +83,23 @@ async fn a_user_with_key_patterns_neither_reads_nor_deletes_other_values() {
 
         let mut named = log_in(&server, "named").await;
         assert!(said(&mut named, "FLUSHALL").await.starts_with("NOPERM"));
-        for words in ["SLOWLOG GET", "FLUSHDB"] {
+        for words in ["SLOWLOG GET", "SCAN 0", "FLUSHDB"] {
             assert_eq!(said(&mut named, words).await, "OK", "{words}");
         }
     }
 }
 
-/// The commands of `@dangerous` that a user may run.
-async fn dangerous(server: &Server, user: &str) -> BTreeSet<String> {
+/// The commands of `@dangerous` and `@keyspace` that a user may run.
+async fn confinable(server: &Server, user: &str) -> BTreeSet<String> {
     let admin = server.connect().await;
-    let all: Vec<String> = admin
-        .ask(cmd("ACL").arg("CAT").arg("dangerous"))
-        .await
-        .expect("the server lists the category");
+    let mut all = BTreeSet::new();
+    for category in ["dangerous", "keyspace"] {
+        let listed: Vec<String> = admin
+            .ask(cmd("ACL").arg("CAT").arg(category))
+            .await
+            .expect("the server lists the category");
+        all.extend(listed);
+    }
     let mut allowed = BTreeSet::new();
     for name in all {
         // The server checks the number of arguments before the permission.
@@ -124,15 +131,15 @@ async fn each_category_grants_the_harmless_commands_that_the_server_puts_in_it()
     });
     let users = resolved(&json!({ "users": users.collect::<Vec<_>>() }));
     let server = server_with("categories", &users).await;
-    let harmless = dangerous(&server, "all").await;
+    let harmless = confinable(&server, "all").await;
     assert!(
-        harmless.contains("keys") && !harmless.contains("monitor"),
+        harmless.contains("unlink") && !harmless.contains("scan") && !harmless.contains("monitor"),
         "{harmless:?}"
     );
     for category in categories.split(' ') {
-        let wide = dangerous(&server, &format!("{category}-wide")).await;
+        let wide = confinable(&server, &format!("{category}-wide")).await;
         assert_eq!(
-            dangerous(&server, category).await,
+            confinable(&server, category).await,
             &wide & &harmless,
             "{category}"
         );

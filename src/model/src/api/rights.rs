@@ -3,7 +3,8 @@
 //!
 //! Servers apply rules from left to right, so the bounds stand behind whatever a user is granted.
 
-pub(crate) use self::confinement::confined;
+pub use self::confinement::with_listings;
+pub(crate) use self::confinement::{confined, lists_keys};
 
 mod confinement;
 

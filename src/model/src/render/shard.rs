@@ -151,7 +151,7 @@ const KEY_LISTING: &str = "+cluster|countkeysinslot +cluster|getkeysinslot +clus
 pub(super) fn client_rights(resolved: &Resolved, rules: &str) -> String {
     if resolved.shard.is_none() {
         String::new()
-    } else if rights::allows(rules, "cluster|getkeysinslot", "slow") {
+    } else if rights::allows(rules, "cluster|getkeysinslot", "slow") && rights::lists_keys(rules) {
         format!(" {} {KEY_LISTING}", rights::CLUSTER_CLIENT)
     } else {
         format!(" {} +command", rights::CLUSTER_CLIENT)

@@ -198,8 +198,9 @@ mod tests {
                     "keys": { "readWrite": ["a"], "readOnly": ["*"], "writeOnly": ["c"] },
                     "channels": { "patterns": ["d"] },
                 }),
-                "~a %R~* %W~c &d +@read -@dangerous -function|delete -function|flush -function|load \
-                 -function|restore -function|stats +keys +sort_ro +set -keys",
+                "~a %R~* %W~c &d +@read -@dangerous -@keyspace -function|delete -function|flush -function|load \
+                 -function|restore -function|stats +dbsize +dump +exists +expiretime +object|encoding +object|freq \
+                 +object|idletime +object|refcount +pexpiretime +pttl +sort_ro +touch +ttl +type +keys +randomkey +scan +set -keys",
             ),
             // Servers refuse a pattern behind one that matches everything.
             (

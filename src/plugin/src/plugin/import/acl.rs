@@ -49,5 +49,6 @@ pub(super) fn permissions(job: &mut Conversion, user: &str, rules: &str) -> Opti
             "passwords, replication and administrative commands were removed from these rules",
         );
     }
-    Some(kept.join(" "))
+    // Cache libraries clear their keys with SCAN or KEYS, which the source allowed.
+    Some(rights::with_listings(&kept))
 }

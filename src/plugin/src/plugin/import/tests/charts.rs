@@ -149,7 +149,7 @@ env: {TZ: UTC}
 valkeyConfig: maxmemory-policy allkeys-lru";
     let expected = "auth:
   secret: {name: logins, keys: [default]}
-  users: [{name: port, passwordSecret: {name: logins, keys: [reader]}, permissions: '~app:* +@read'}]
+  users: [{name: port, passwordSecret: {name: logins, keys: [reader]}, permissions: '~app:* +@read +keys +randomkey +scan'}]
 duke: {replicas: 1}
 pipeline:
   replicas: 1

@@ -100,7 +100,7 @@ fn the_users_of_a_valkey_cluster_gain_no_permission() {
     );
     let expected = "auth:
   secret: {name: logins, keys: [new, old]}
-  users: [{name: app, passwordSecret: {name: shop-users, keys: [app]}, permissions: '%R~a:* +@read'}]
+  users: [{name: app, passwordSecret: {name: shop-users, keys: [app]}, permissions: '%R~a:* +@read +keys +randomkey +scan'}]
 standby: {source: {address: 'valkey-shop:6379', secretName: logins, passwordKey: new}}";
     let reported = [
         "[app].commands.denied",
@@ -128,7 +128,7 @@ fn what_a_shard_cannot_do_is_changed_and_reported() {
     let config = "{cluster-node-timeout: '2000', cluster-enabled: 'yes', databases: '4', hz: '20'}";
     let text =
         format!("{VALKEY}spec: {{shards: 40, image: 'valkey/valkey:8.1', config: {config}}}");
-    let expected = "{shards: 32, pipeline: {replicas: 2, image: 'docker.io/valkey/valkey:9.1.4', customConfig: [hz 20]}}";
+    let expected = "{shards: 32, pipeline: {replicas: 2, image: 'docker.io/valkey/valkey:9.1.5', customConfig: [hz 20]}}";
     let reported = [
         "so 32 is used",
         "needs a replica",
@@ -176,13 +176,13 @@ fn the_server_keeps_its_family_and_rises_only_if_it_must() {
         (
             "valkey",
             "8.1.3",
-            "valkey/valkey:9.1.4",
+            "valkey/valkey:9.1.5",
             Some("must rise from 8.1"),
         ),
         (
             "valkey",
             "''",
-            "valkey/valkey:9.1.4",
+            "valkey/valkey:9.1.5",
             Some("version is unknown"),
         ),
     ] {
@@ -214,7 +214,7 @@ spec:
     let first = format!("{VALKEY}spec: {{shards: 3, replicas: 1, image: 'valkey/valkey:9.0.0'}}");
     check(
         &first,
-        "pipeline: {image: 'docker.io/valkey/valkey:9.1.4'}",
+        "pipeline: {image: 'docker.io/valkey/valkey:9.1.5'}",
         &[RISES],
     );
 }
@@ -319,7 +319,7 @@ fn a_cluster_chart_is_found_without_its_name() {
         ),
         (
             format!("valkey: {values}"),
-            "valkey/valkey:9.1.4",
+            "valkey/valkey:9.1.5",
             &[unknown, "Valkey rather than Redis is assumed"],
         ),
         (
@@ -329,7 +329,7 @@ fn a_cluster_chart_is_found_without_its_name() {
         ),
         (
             "{usePassword: false, cluster: {nodes: 8}, valkey: {podLabels: {a: b}}}".to_owned(),
-            "valkey/valkey:9.1.4",
+            "valkey/valkey:9.1.5",
             &[unknown],
         ),
     ] {
@@ -522,7 +522,7 @@ fn a_pipeline_can_be_imported_into_shards() {
   readOnly: true
   backup: {{store: {{claimName: backups}}}}
   networking: {{external: {{}}}}
-  pipeline: {{image: 'valkey/valkey:9.1.4', config: {{hz: '20', databases: '2'}}, storage: {{size: 2Gi}}, colour: red}}"
+  pipeline: {{image: 'valkey/valkey:9.1.5', config: {{hz: '20', databases: '2'}}, storage: {{size: 2Gi}}, colour: red}}"
     );
     let expected = "shards: 3
 auth: {secret: {name: pipeline-old-auth}}
@@ -533,7 +533,7 @@ standby:
     replicaAddress: 'pipeline-old-replicas:6380'
     secretName: copier
     tls: {secretName: pipeline-old-tls}
-pipeline: {image: 'valkey/valkey:9.1.4', config: {hz: '20', databases: null}, storage: {size: 2Gi}}";
+pipeline: {image: 'valkey/valkey:9.1.5', config: {hz: '20', databases: null}, storage: {size: 2Gi}}";
     let reported = [
         "spec.durability",
         "spec.readOnly",

@@ -9,7 +9,11 @@ use crate::plugin::survey::server::tests::add_proxy;
 fn the_default_user_keeps_its_rules_and_missing_commands_are_denied() {
     for (rules, missing, expected) in [
         ("on nopass ~* &* +@all", "", None),
-        ("on nopass ~app:* &* +@all", "", Some("~app:* &* +@all")),
+        (
+            "on nopass ~app:* &* +@all",
+            "",
+            Some("~app:* &* +@all +keys +randomkey +scan"),
+        ),
         (
             "on nopass ~* resetchannels +@all",
             "",
