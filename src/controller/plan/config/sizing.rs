@@ -222,8 +222,24 @@ pub(crate) fn observe_agents(
     let is_confirmed = !reports.is_empty() && !reports.contains(&None);
     request.is_paced = !reports.contains(&Some(false))
         && !image::may_hang_clients(&request.image)
-        && (is_confirmed || is_new_or_marked(now, PACED));
+        && ((is_confirmed && may_raise_share(now, request)) || is_new_or_marked(now, PACED));
     request.has_gate = now.is_synchronous();
+}
+
+/// Whether a running group may get the larger share. Without an AOF, an OOM kill of all servers loses a store's data. A group
+/// that was created without defaults has never chosen that, so it keeps half of its limit until its spec sizes the memory.
+fn may_raise_share(now: &GroupView<'_>, request: &Request) -> bool {
+    let bears_a_kill = |report: &NodeReport| {
+        let has_aof = report
+            .config
+            .get("appendonly")
+            .is_some_and(|it| it == "yes");
+        has_aof || report.usage.evicts_any_key()
+    };
+    now.observed.status.defaults.is_some()
+        || request.sets_share()
+        || !request.leaves(MAX_MEMORY)
+        || master(now).is_some_and(bears_a_kill)
 }
 
 /// The budget of pods with this `limit` and derived `max_memory`, without their write rate.

@@ -18,10 +18,18 @@ fn possible(is_possible: Option<bool>) -> Value {
     json!({ "possible": is_possible, "delayedSeconds": 0 })
 }
 
-/// A group of 1 GiB with the default share, whose agents all pace.
-fn paced() -> Scene {
+/// A running group of 1 GiB with an AOF and the default share.
+fn with_aof() -> Scene {
     let mut scene = managed();
     request(&mut scene).percent = None;
+    let config = &mut server(&mut scene, 0).config;
+    config.insert("appendonly".into(), "yes".into());
+    scene
+}
+
+/// The same with agents that all pace.
+fn paced() -> Scene {
+    let mut scene = with_aof();
     report(&mut scene, [Some(true); 3].map(possible));
     assert_eq!(max_memory(&mut scene), 850);
     scene
@@ -49,8 +57,7 @@ fn the_default_share_rises_with_the_limit_and_is_never_below_half() {
 
 #[test]
 fn a_running_group_gets_the_larger_share_when_all_its_agents_pace() {
-    let mut scene = managed();
-    request(&mut scene).percent = None;
+    let mut scene = with_aof();
     for (last, expected) in [
         (Value::Null, 512),
         (possible(None), 512),
@@ -67,6 +74,34 @@ fn a_running_group_gets_the_larger_share_when_all_its_agents_pace() {
     }
     assert_eq!(setting(&mut scene, "repl-backlog-size"), "33554432");
     assert_eq!(scene.steps(), [""; 0]);
+}
+
+#[test]
+fn an_older_store_without_an_aof_keeps_half_until_its_spec_asks_for_more() {
+    type Change = fn(&mut Scene);
+    let changes: [(Change, u64); 4] = [
+        (|_| {}, 512),
+        (|it| request(it).wants_default_share = true, 850),
+        (|it| server(it, 0).usage.policy = "allkeys-lru".into(), 850),
+        (
+            |it| it.desired.status.defaults = serde_json::from_value(json!({})).ok(),
+            850,
+        ),
+    ];
+    for (index, (change, expected)) in changes.into_iter().enumerate() {
+        let mut scene = managed();
+        request(&mut scene).percent = None;
+        change(&mut scene);
+        report(&mut scene, [Some(true); 3].map(possible));
+        assert_eq!(max_memory(&mut scene), expected, "{index}");
+    }
+}
+
+#[test]
+fn a_store_that_already_has_the_larger_share_keeps_it_without_an_aof() {
+    let mut scene = paced();
+    server(&mut scene, 0).config.remove("appendonly");
+    assert_eq!(max_memory(&mut scene), 850);
 }
 
 #[test]
