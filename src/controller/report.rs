@@ -32,7 +32,7 @@ pub async fn write_status(
     plan: &Plan,
     unkept: &mut Option<Box<Unkept>>,
 ) -> Result<(), Error> {
-    let after = &plan.status.with_deprecated_fields();
+    let after = &plan.status;
     if !after.waiting_for.is_empty() {
         debug!(
             waiting = after.waiting_for.join("; "),

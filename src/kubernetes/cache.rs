@@ -41,7 +41,7 @@ pub type NamespacedName = (String, String);
 /// After so long a watch is made anew, from where it was. That is how an API server is noticed whose machine has lost its power.
 const WATCH_SECONDS: u32 = 30;
 
-/// How often a forbidden watch is logged. An operator can run for long without the rights for unused features.
+/// How often a forbidden watch is logged.
 const REFUSAL_LOG_INTERVAL: Duration = Duration::from_mins(10);
 
 /// A forbidden watch waits a second longer after each refusal, up to this.
@@ -330,19 +330,6 @@ impl<K: Resource<DynamicType = ()> + Clone + 'static> Cache<K> {
         self.store.wait_until_ready().await
     }
 
-    /// The same, or until the API server does not let us list the kind: then there is nothing in the cache until it does.
-    ///
-    /// # Errors
-    /// When the stream that fills the cache is gone.
-    pub async fn ready_or_refused(&self) -> Result<(), reflector::store::WriterDropped> {
-        let mut refusals = self.refused.subscribe();
-        tokio::select! {
-            listed = self.ready() => listed,
-            // The other end is this cache's own.
-            _ = refusals.wait_for(|refused| *refused) => Ok(()),
-        }
-    }
-
     /// The newest version of an object that we know of.
     #[must_use]
     pub fn get(&self, namespace: &str, name: &str) -> Option<Arc<K>> {
@@ -567,7 +554,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_kind_that_may_not_be_listed_is_not_waited_for() {
+    async fn a_kind_that_may_not_be_listed_is_reported_as_refused() {
         let (service, mut handle) = tower_test::mock::pair::<Request<Body>, Response<Body>>();
         let api = request::Api::<ConfigMap>::all(Client::new(service, "tea"));
         let (cache, stream) = Cache::watch_all(api);
@@ -576,7 +563,8 @@ mod tests {
         let status = Status::failure("no right", "Forbidden").with_code(403);
         let body = Body::from(serde_json::to_vec(&status).unwrap());
         respond.send_response(Response::builder().status(403).body(body).unwrap());
-        cache.ready_or_refused().await.unwrap();
+        let mut refusals = cache.refused.subscribe();
+        refusals.wait_for(|refused| *refused).await.unwrap();
         assert!(cache.select(|_| true).is_empty());
         assert!(cache.ready().now_or_never().is_none());
         assert!(cache.is_refused() && !cache.is_listed());

@@ -58,7 +58,7 @@ pub(crate) struct Reads {
 }
 
 macro_rules! caches {
-    ($(#[$doc:meta] $kind:ident $name:literal $type:ty => $field:ident: $cache:ident, $ready:ident;)*) => {
+    ($(#[$doc:meta] $kind:ident $name:literal $type:ty => $field:ident: $cache:ident;)*) => {
         /// The caches.
         #[derive(Clone, Debug)]
         pub struct Caches {
@@ -116,7 +116,7 @@ macro_rules! caches {
                     self.pipelines.ready().boxed(),
                     self.pods.ready().boxed(),
                     self.claims.ready().boxed(),
-                    $(self.$field.$ready().boxed(),)*
+                    $(self.$field.ready().boxed(),)*
                 ];
                 if let Err(error) = try_join_all(lists).await {
                     tracing::error!(%error, "a watch ended before its first list");

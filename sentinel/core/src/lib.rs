@@ -58,7 +58,7 @@ mod session;
 mod words;
 
 use boundary::{id, input, output, secret, time};
-use session::{pattern, question, subscription};
+use session::{question, subscription};
 
 pub use closed::{
     address::{ExternalAddress, ExternalAddressError},

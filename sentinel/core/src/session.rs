@@ -3,7 +3,6 @@
 //! What somebody may do is its group's own affair.
 
 pub(crate) mod holdings;
-pub(crate) mod pattern;
 pub(crate) mod question;
 pub(crate) mod report;
 pub(crate) mod subscription;

@@ -2,24 +2,9 @@
 //!
 //! A match takes at most pattern × name steps and does not recurse: after a mismatch, only the last `*` consumes another byte.
 
-/// The meaning of `-]` after a member of a character class.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum TrailingDash {
-    /// A range up to `]`, after which the class continues. Servers read it this way.
-    Range,
-    /// A dash and the end of the class.
-    Literal,
-}
-
 /// Whether `name` matches, as in `SCAN ... MATCH`.
 #[must_use]
-pub fn matches(pattern: &[u8], name: &[u8]) -> bool {
-    matches_with(pattern, name, TrailingDash::Range)
-}
-
-/// The same, with a choice of how to read a class like `[+-]`.
-#[must_use]
-pub fn matches_with(mut pattern: &[u8], mut name: &[u8], dash: TrailingDash) -> bool {
+pub fn matches(mut pattern: &[u8], mut name: &[u8]) -> bool {
     // What follows the last star, and the part of the name that the star has not consumed.
     let mut star: Option<(&[u8], &[u8])> = None;
     loop {
@@ -27,7 +12,7 @@ pub fn matches_with(mut pattern: &[u8], mut name: &[u8], dash: TrailingDash) -> 
             ([b'*'], _) | ([], []) => return true,
             ([b'*', rest @ ..], _) => (pattern, star) = (rest, Some((rest, name))),
             (_, []) => return false,
-            (_, [byte, tail @ ..]) => match (step(pattern, *byte, dash), star) {
+            (_, [byte, tail @ ..]) => match (step(pattern, *byte), star) {
                 (Some(rest), _) => (pattern, name) = (rest, tail),
                 (None, Some((after, [_, shorter @ ..]))) => {
                     (pattern, name, star) = (after, shorter, Some((after, shorter)));
@@ -39,31 +24,28 @@ pub fn matches_with(mut pattern: &[u8], mut name: &[u8], dash: TrailingDash) -> 
 }
 
 /// The rest of the pattern, if its first element matches `byte`.
-fn step(pattern: &[u8], byte: u8, dash: TrailingDash) -> Option<&[u8]> {
+fn step(pattern: &[u8], byte: u8) -> Option<&[u8]> {
     let (is_match, rest) = match pattern {
         [] => return None,
         [b'?', rest @ ..] => (true, rest),
         [b'[', b'^', rest @ ..] => {
-            let (is_member, rest) = class(rest, byte, dash);
+            let (is_member, rest) = class(rest, byte);
             (!is_member, rest)
         }
-        [b'[', rest @ ..] => class(rest, byte, dash),
+        [b'[', rest @ ..] => class(rest, byte),
         [b'\\', literal, rest @ ..] | [literal, rest @ ..] => (*literal == byte, rest),
     };
     is_match.then_some(rest)
 }
 
 /// Whether a character class contains `byte`, and what follows its closing bracket.
-fn class(mut pattern: &[u8], byte: u8, dash: TrailingDash) -> (bool, &[u8]) {
+fn class(mut pattern: &[u8], byte: u8) -> (bool, &[u8]) {
     let mut is_member = false;
     loop {
         let (one, other, rest) = match pattern {
             [] => return (is_member, pattern),
             [b']', rest @ ..] => return (is_member, rest),
             [b'\\', literal, rest @ ..] => (literal, literal, rest),
-            [single, b'-', b']', rest @ ..] if dash == TrailingDash::Literal => {
-                return (is_member || byte == *single || byte == b'-', rest);
-            }
             [one, b'-', other, rest @ ..] => (one, other, rest),
             [single, rest @ ..] => (single, single, rest),
         };
@@ -105,17 +87,9 @@ mod tests {
     }
 
     #[test]
-    fn a_trailing_dash_is_a_range_or_a_literal() {
-        for (name, expected) in [
-            ("+x", [false, true]),
-            ("-x", [false, true]),
-            ("A", [true, false]),
-            ("x", [true, false]),
-            ("Ax", [false, false]),
-        ] {
-            let found = [TrailingDash::Range, TrailingDash::Literal]
-                .map(|dash| matches_with(b"[+-]x", name.as_bytes(), dash));
-            assert_eq!(found, expected, "{name}");
+    fn a_trailing_dash_starts_a_range_up_to_the_bracket() {
+        for (name, expected) in [("+x", false), ("A", true), ("x", true), ("Ax", false)] {
+            assert_eq!(matches(b"[+-]x", name.as_bytes()), expected, "{name}");
         }
     }
 

@@ -197,7 +197,7 @@ impl Executor<'_> {
         // What has left the cache is gone or has changed: the API server says which.
         let mut whole = known.unwrap_or_else(|| Pipeline::new(self.name, PipelineSpec::default()));
         whole.metadata.resource_version = Some(resource_version.to_owned());
-        whole.status = Some(status.with_deprecated_fields());
+        whole.status = Some(status.clone());
         let parameters = PostParams {
             field_manager: Some(FIELD_MANAGER.to_owned()),
             ..PostParams::default()

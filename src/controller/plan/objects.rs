@@ -326,7 +326,6 @@ pub fn surplus(
         .filter(|(id, live)| !desired.contains(id) && live.meta().deletion_timestamp.is_none())
         // Passwords and keys are never deleted by us.
         .filter(|(id, live)| id.kind != Kind::Secret || may_go(id, live))
-        .filter(|(id, _)| !is_master_service(id, &requirements.names))
         .map(|(id, live)| {
             let action = Action::Api(ApiRequest::DeleteObject {
                 id: id.clone(),
@@ -336,11 +335,6 @@ pub fn surplus(
             Step::new(action, format!("{id} is no longer needed"))
         })
         .collect()
-}
-
-/// Whether this is the Service `pipeline-<NAME>-master`. It is no longer created, but clients may use an existing one.
-fn is_master_service(id: &ObjectId, names: &Names) -> bool {
-    id.kind == Kind::Service && id.name == format!("{}-master", names.data())
 }
 
 #[cfg(test)]

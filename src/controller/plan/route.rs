@@ -92,7 +92,7 @@ pub(crate) fn plan(
         } else {
             FAILOVER_GRACE
         },
-        status: status::announced(now, &ReconcileState::default()).with_deprecated_fields(),
+        status: status::announced(now, &ReconcileState::default()),
         redirects: redirect::steps(now),
         slice: bridge(now, renderer),
         labels: labels.collect(),

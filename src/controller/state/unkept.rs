@@ -41,7 +41,6 @@ impl Unkept {
         observed: &PipelineStatus,
         planned: &PipelineStatus,
     ) -> bool {
-        self.written == planned.with_deprecated_fields()
-            && self.kept.clone().migrated() == *observed
+        self.written == *planned && self.kept.clone().migrated() == *observed
     }
 }

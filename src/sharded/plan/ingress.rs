@@ -4,10 +4,7 @@
 //! it is the only one, and no client once there is another.
 
 use k8s_openapi::api::networking::v1::NetworkPolicy;
-use kube::{
-    ResourceExt as _,
-    core::{Selector, SelectorExt as _},
-};
+use kube::core::{Selector, SelectorExt as _};
 
 use crate::{
     api::{
@@ -17,15 +14,8 @@ use crate::{
     sharded::observation::Observation,
 };
 
-const REMEDY: &str = "set spec.template.networking.networkPolicy";
-
 fn recorded(shard: &Pipeline) -> Option<bool> {
     shard.spec.shard.as_ref()?.isolated
-}
-
-/// Whether the cluster predates `spec.shard.isolated`. Its clients may depend on the open policy.
-fn is_always_open(observed: &Observation) -> bool {
-    !observed.shards.is_empty() && observed.shards.values().all(|it| recorded(it).is_none())
 }
 
 /// A policy that restricts ingress to a data pod of this shard, in any role.
@@ -51,9 +41,7 @@ fn restriction(observed: &Observation, index: u16) -> Option<&NetworkPolicy> {
 
 /// The value of `spec.shard.isolated`.
 pub(super) fn isolated(observed: &Observation, index: u16) -> Option<bool> {
-    if is_always_open(observed) {
-        None
-    } else if observed.has_own_policies() {
+    if observed.has_own_policies() {
         Some(true)
     } else if observed.policies.is_ok() {
         Some(restriction(observed, index).is_some())
@@ -68,20 +56,11 @@ pub(super) fn obstacle(observed: &Observation) -> Option<String> {
     let error = observed.policies.as_ref().err()?;
     Some(format!(
         "the operator cannot list the namespace's NetworkPolicies ({error}), so it cannot tell which clients the shards may \
-         admit; give its role the verb list, or {REMEDY}"
+         admit; give its role the verb list, or set spec.template.networking.networkPolicy"
     ))
 }
 
 /// How the shards may admit more clients than the namespace's policies do.
 pub(super) fn warning(observed: &Observation) -> Option<String> {
-    if !is_always_open(observed) {
-        return obstacle(observed).filter(|_| !observed.shards.is_empty());
-    }
-    let mut shards = observed.shards.keys();
-    let policy = shards.find_map(|index| restriction(observed, *index))?;
-    Some(format!(
-        "NetworkPolicy {} does not restrict the data pods, because the policy that protects their cluster bus admits every \
-         source to the other ports; to limit the clients, {REMEDY}",
-        policy.name_any()
-    ))
+    obstacle(observed).filter(|_| !observed.shards.is_empty())
 }

@@ -257,7 +257,7 @@ fn list(words: Words<'_>) -> Frame {
         ("", "", 2) => {}
         ("filterby", "pattern", 5) => {
             let pattern = words.text(4).to_ascii_lowercase();
-            names.retain(|name| crate::pattern::matches(pattern.as_bytes(), name.as_bytes()));
+            names.retain(|name| duke_resp::glob::matches(pattern.as_bytes(), name.as_bytes()));
         }
         ("filterby", "aclcat", 5) => {
             names = within(&words.lower(4));

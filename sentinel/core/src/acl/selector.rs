@@ -1,10 +1,9 @@
 //! One set of permissions: commands, channels, and keys, which a sentinel has none of. A user has one
 //! of its own and may have more; what any of them allows is allowed.
 
-use crate::{
-    acl::catalogue::{CATEGORIES, categories},
-    pattern::matches,
-};
+use duke_resp::glob::matches;
+
+use crate::acl::catalogue::{CATEGORIES, categories};
 
 /// What one set of rules allows.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]

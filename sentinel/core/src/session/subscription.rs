@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use duke_resp::{Bytes, Frame};
+use duke_resp::{Bytes, Frame, glob::matches};
 
-use crate::{id::ClientId, output::Output, pattern::matches};
+use crate::{id::ClientId, output::Output};
 
 /// Subscriptions a client may have.
 const SUBSCRIPTIONS_MAX: usize = 1024;

@@ -12,7 +12,6 @@ use crate::{
     controller::{
         client_access::Decision,
         plan::{config::credentials::client::is_master_silent, input::view::GroupView},
-        report::event,
         state::ReconcileState,
     },
     render::client,
@@ -148,26 +147,6 @@ fn config_get_is_granted_and_revoked_on_running_servers_without_leaving_ready() 
         .reads_config = true;
     let granted = told(&[0, 2], 1).into_iter().map(|it| it + " +config|get");
     assert_eq!(scene.steps(), granted.collect::<Vec<_>>());
-}
-
-#[test]
-fn servers_that_take_no_passwords_are_told_of_once_when_there_are_some() {
-    let mut scene = guarded(&ClientAccess::Open);
-    knows(&mut scene, 1, None);
-    assert_eq!(
-        scene.said(ConditionType::CredentialsApplied).2,
-        Phase::Ready
-    );
-    let one = client::access(["one"]);
-    let mut scene = guarded(&one);
-    knows(&mut scene, 1, None);
-    assert_eq!(scene.steps(), [""; 0]);
-    let before = scene.plan().status;
-    let (reason, message, phase) = scene.said(ConditionType::CredentialsApplied);
-    assert_eq!((reason.as_str(), phase), ("RestartNeeded", Phase::Degraded));
-    assert!(message.contains("restartedAt"), "{message}");
-    knows(&mut scene, 2, None);
-    assert!(event::of_change(&before, &scene.plan().status).is_empty());
 }
 
 #[test]

@@ -225,19 +225,19 @@ pub struct PipelineStatus {
     #[schemars(extend("x-kubernetes-preserve-unknown-fields" = true))]
     pub defaults: Option<Fragment>,
 
-    /// Deprecated: use `seedGeneration`.
+    /// No longer written: use `seedGeneration`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub generation: Option<i64>,
 
-    /// Deprecated: use `failovers`.
+    /// No longer written: use `failovers`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_failover: Option<LastFailover>,
 
-    /// Deprecated: use `replicas`.
+    /// No longer written: use `replicas`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub total_replicas: Option<i32>,
 
-    /// Deprecated: use `dukes`.
+    /// No longer written: use `dukes`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub total_dukes: Option<i32>,
 

@@ -60,7 +60,7 @@ macro_rules! decoders {
 }
 
 macro_rules! owned_decoders {
-    ($(#[$doc:meta] $kind:ident $name:literal $type:ty => $field:ident: $cache:ident, $ready:ident;)*) => {
+    ($(#[$doc:meta] $kind:ident $name:literal $type:ty => $field:ident: $cache:ident;)*) => {
         decoders!($($type),*);
     };
 }

@@ -19,52 +19,51 @@ use crate::api::label;
 
 /// Passes the table to the macro `$generate`.
 ///
-/// A row has the variant, the kind's name in the API, its type, its field in `Caches`, and the
-/// method that the operator awaits at start-up. `OnDemand` is for kinds that a CRD provides.
-/// `ready_or_refused` is for kinds that the `ClusterRole` of an earlier release does not cover.
+/// A row has the variant, the kind's name in the API, its type and its field in `Caches`. `OnDemand` is for kinds that a CRD
+/// provides.
 #[macro_export]
 macro_rules! owned_kinds {
     ($generate:ident) => {
         $generate! {
             /// Certificates that cert-manager issues.
             Certificate "Certificate" $crate::api::cert_manager::Certificate
-                => certificates: OnDemand, ready;
+                => certificates: OnDemand;
             /// Configuration files.
             ConfigMap "ConfigMap" k8s_openapi::api::core::v1::ConfigMap
-                => config_maps: Cache, ready;
+                => config_maps: Cache;
             /// Backup schedules.
             CronJob "CronJob" k8s_openapi::api::batch::v1::CronJob
-                => cron_jobs: Cache, ready_or_refused;
+                => cron_jobs: Cache;
             /// The Dukes.
             Deployment "Deployment" k8s_openapi::api::apps::v1::Deployment
-                => deployments: Cache, ready;
+                => deployments: Cache;
             /// Limits on evictions.
             DisruptionBudget "PodDisruptionBudget" k8s_openapi::api::policy::v1::PodDisruptionBudget
-                => budgets: Cache, ready;
+                => budgets: Cache;
             /// Backends of Services.
             EndpointSlice "EndpointSlice" k8s_openapi::api::discovery::v1::EndpointSlice
-                => slices: Cache, ready;
+                => slices: Cache;
             /// Backups. The Pipeline owns them through its CronJob.
             Job "Job" k8s_openapi::api::batch::v1::Job
-                => jobs: Cache, ready_or_refused;
+                => jobs: Cache;
             /// Ingress rules for the pods.
             NetworkPolicy "NetworkPolicy" k8s_openapi::api::networking::v1::NetworkPolicy
-                => network_policies: Cache, ready_or_refused;
+                => network_policies: Cache;
             /// Prometheus scrape targets.
             PodMonitor "PodMonitor" $crate::api::prometheus::PodMonitor
-                => pod_monitors: OnDemand, ready;
+                => pod_monitors: OnDemand;
             /// Prometheus alerts.
             PrometheusRule "PrometheusRule" $crate::api::prometheus::PrometheusRule
-                => prometheus_rules: OnDemand, ready;
+                => prometheus_rules: OnDemand;
             /// Passwords and keys.
             Secret "Secret" k8s_openapi::api::core::v1::Secret
-                => secrets: Cache, ready;
+                => secrets: Cache;
             /// Addresses for clients.
             Service "Service" k8s_openapi::api::core::v1::Service
-                => services: Cache, ready;
+                => services: Cache;
             /// The data pods.
             StatefulSet "StatefulSet" k8s_openapi::api::apps::v1::StatefulSet
-                => stateful_sets: Cache, ready;
+                => stateful_sets: Cache;
         }
     };
 }
@@ -85,7 +84,7 @@ pub trait Owned:
 impl Owned for Pod {}
 
 macro_rules! kinds_and_objects {
-    ($(#[$doc:meta] $kind:ident $name:literal $type:ty => $field:ident: $cache:ident, $ready:ident;)*) => {
+    ($(#[$doc:meta] $kind:ident $name:literal $type:ty => $field:ident: $cache:ident;)*) => {
         /// The kinds of objects a Pipeline owns.
         #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
         pub enum Kind {

@@ -82,18 +82,12 @@ fn no_shard_is_created_while_the_policies_are_unknown() {
 }
 
 #[test]
-fn a_cluster_of_a_released_operator_stays_open_and_gets_a_warning() {
+fn a_shard_without_the_field_follows_the_namespace_too() {
     let mut world = World::ready(1);
     let shard = world.observed.shards.get_mut(&0).unwrap();
     shard.spec.shard.as_mut().unwrap().isolated = None;
     world.observed.policies = default_deny();
     world.observed.parent.spec.shards = 2;
     world.settle();
-    assert_eq!(isolated(&mut world), [None, None]);
-    assert!(world.events.contains(&"SpecWarning"));
-    let caveat = world.status().phase_reason.clone().unwrap();
-    assert!(
-        caveat.starts_with("NetworkPolicy deny does not"),
-        "{caveat}"
-    );
+    assert_eq!(isolated(&mut world), [Some(true); 2]);
 }

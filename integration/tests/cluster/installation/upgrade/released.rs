@@ -125,7 +125,7 @@ async fn restart_from_volumes(release: Release, spec: &Value, service: &str) -> 
         test.kubectl(&remedy.split(' ').collect::<Vec<_>>()).await?;
         progress::step("start from the volumes", test.are_replaced(&pods)).await?;
         test.dukes_run(OPERATOR).await?;
-        let writers = test.start_writers(service).await?;
+        let writers = test.start_writers("pipeline-demo").await?;
         progress::step("rolling restart", test.restart()).await?;
         stop_writers(writers).await?;
         progress::step("failover after the upgrade", test.fail_over()).await?;

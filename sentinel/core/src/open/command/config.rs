@@ -2,13 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use duke_resp::Frame;
+use duke_resp::{Frame, glob::matches};
 
 use super::{Reply, set::unwritable};
 use crate::{
     open::Open,
     output::{Control, LogLevel, Output},
-    pattern::matches,
     words::{Words, yes_no},
 };
 

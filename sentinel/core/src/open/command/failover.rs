@@ -2,13 +2,12 @@
 
 use std::time::Duration;
 
-use duke_resp::Frame;
+use duke_resp::{Frame, glob::matches};
 
 use super::Reply;
 use crate::{
     group::succession::Cause,
     open::{Open, link::purpose::Purpose, master::Master, timer::Sleeper},
-    pattern::matches,
     words::{Words, no_master},
 };
 

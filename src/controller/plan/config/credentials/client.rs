@@ -75,24 +75,9 @@ pub fn shortcoming(now: &GroupView<'_>) -> Option<(Reason, String)> {
     let differing =
         answering(now).filter(|(_, has)| has.is_some_and(|has| has.clients != desired.access));
     let pods: Vec<&str> = differing.map(|(pod, _)| pod.facts.name.as_str()).collect();
-    if !pods.is_empty() {
+    (!pods.is_empty()).then(|| {
         let pods = pods.join(", ");
         let message = format!("the operator is updating client passwords on {pods}");
-        return Some((Reason::NotYet, message));
-    }
-    if desired.access == ClientAccess::Open {
-        // Without a password nothing is missing, whatever a server cannot be told.
-        return None;
-    }
-    let cannot_be_told = answering(now).any(|(_, has)| has.is_none());
-    cannot_be_told.then(|| {
-        // The same words until the last one is restarted, so that they make one event.
-        let message = format!(
-            "servers started by an earlier operator version cannot change client passwords at run \
-             time; start a rolling restart: kubectl annotate pipeline {} \
-             kubectl.kubernetes.io/restartedAt=\"$(date --iso-8601=seconds)\" --overwrite",
-            now.desired.names.pipeline()
-        );
-        (Reason::RestartNeeded, message)
+        (Reason::NotYet, message)
     })
 }

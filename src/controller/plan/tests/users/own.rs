@@ -59,7 +59,7 @@ fn duke_knows(scene: &mut Scene, index: u32, passwords: &Passwords) {
 }
 
 /// Everybody goes by these.
-fn all_know(scene: &mut Scene, passwords: &Passwords) {
+pub(super) fn all_know(scene: &mut Scene, passwords: &Passwords) {
     for index in 0..3 {
         data_knows(scene, u16::try_from(index).unwrap(), passwords);
         duke_knows(scene, index, passwords);
@@ -95,7 +95,7 @@ fn order(scene: &mut Scene, value: &str) {
 }
 
 /// The group in the middle of a change: everybody knows the new passwords, and nobody has changed over to them yet.
-fn switched() -> (Scene, Passwords) {
+pub(super) fn switched() -> (Scene, Passwords) {
     let mut scene = settled();
     order(&mut scene, "today");
     go_on(&mut scene);
@@ -179,7 +179,7 @@ fn a_kubelet_that_may_not_have_heard_of_the_secret_is_asked_again_for_two_minute
 }
 
 /// Has one pod be behind, in this way.
-fn hold_up(scene: &mut Scene, way: &str, before: &Passwords) {
+pub(super) fn hold_up(scene: &mut Scene, way: &str, before: &Passwords) {
     let held = scene.pod(1).passwords.given().cloned().unwrap();
     let missing = |answer: fn(SocketAddr, String) -> Error| {
         Answer::Missing(answer(node(1), "no such page".to_owned()))

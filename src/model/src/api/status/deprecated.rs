@@ -1,4 +1,4 @@
-//! The deprecated status fields: how they are derived, and how a status that has only them is read.
+//! Reads a status that was stored with only the deprecated fields. The operator does not write them.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use schemars::JsonSchema;
@@ -24,38 +24,19 @@ pub struct LastFailover {
 }
 
 impl PipelineStatus {
-    /// The status as it is written, with the deprecated fields derived from their successors.
-    #[must_use]
-    pub fn with_deprecated_fields(&self) -> Self {
-        // The first master of a group replaces no other.
-        let latest = self.failovers.first();
-        let latest = latest.filter(|it| !it.from.is_empty() || it.kind != FailoverKind::Seeding);
-        Self {
-            generation: self.seed_generation,
-            total_replicas: self.replicas,
-            total_dukes: self.dukes,
-            last_failover: latest.map(|latest| LastFailover {
-                from: latest.from.clone(),
-                to: latest.to.clone(),
-                epoch: latest.epoch,
-                time: latest.time.clone(),
-            }),
-            ..self.clone()
-        }
-    }
-
-    /// Fills the successors of the deprecated fields in a status that was stored without them.
+    /// Removes the deprecated fields, and fills their successors in a status that was stored without those.
     #[must_use]
     pub fn migrated(mut self) -> Self {
-        if self.seed_generation.is_some() || self.generation.is_none() {
+        let (generation, last_failover) = (self.generation.take(), self.last_failover.take());
+        let counts = (self.total_replicas.take(), self.total_dukes.take());
+        if self.seed_generation.is_some() || generation.is_none() {
             return self;
         }
-        self.seed_generation = self.generation;
-        self.replicas = self.total_replicas;
-        self.dukes = self.total_dukes;
+        self.seed_generation = generation;
+        (self.replicas, self.dukes) = counts;
         let master = self.master.clone().zip(self.master_address.clone());
         self.last_master = master.map(|(pod, address)| LastMaster { pod, address });
-        if let Some(last) = self.last_failover.clone() {
+        if let Some(last) = last_failover {
             self.add_failover(Failover {
                 epoch: last.epoch,
                 from: last.from,
@@ -79,19 +60,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_status_with_only_deprecated_fields_keeps_them_through_a_rewrite() {
+    fn a_status_with_only_deprecated_fields_is_rewritten_with_their_successors() {
         let stored = json!({
             "generation": 2, "totalReplicas": 3, "totalDukes": 5,
             "master": "b", "masterAddress": "10.0.0.2:6379",
             "lastFailover": { "from": "a", "to": "b", "epoch": 3, "time": "2026-12-01T08:00:00Z" },
         });
-        let status: PipelineStatus = serde_json::from_value(stored.clone()).unwrap();
-        let status = status.migrated().with_deprecated_fields();
+        let status: PipelineStatus = serde_json::from_value(stored).unwrap();
+        let status = status.migrated();
         assert_eq!(status.clone().migrated(), status);
         let written = serde_json::to_value(status).unwrap();
-        for (field, value) in stored.as_object().unwrap() {
-            assert_eq!(&written[field], value, "{field}");
+        for field in ["generation", "lastFailover", "totalDukes", "totalReplicas"] {
+            assert_eq!(written.get(field), None, "{field}");
         }
+        assert_eq!([&written["replicas"], &written["dukes"]], [3, 5]);
         assert_eq!(written["seedGeneration"], 2);
         assert_eq!(written["lastMaster"]["pod"], "b");
         assert_eq!(written["failovers"][0]["from"], "a");
