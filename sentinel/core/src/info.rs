@@ -94,6 +94,7 @@ pub(crate) struct Info {
     /// The path of the file that it was started with.
     pub(crate) config_file: String,
     pub(crate) version: String,
+    pub(crate) is_valkey: bool,
     pub(crate) role: Role,
     pub(crate) offset: u64,
     pub(crate) priority: u32,
@@ -313,15 +314,15 @@ pub(crate) fn read(text: &[u8]) -> Info {
     let (mut host, mut port) = (String::new(), 0);
     let mut link_up = false;
     let mut role = "";
-    let mut master_offset = 0;
-    let mut replica_offset = None;
+    let (mut master_offset, mut replica_offset) = (0, None);
     let mut has_backlog = None;
     let (mut has_no_rewrite, mut awaits_rewrite) = (false, false);
     for (key, value) in entries(&text) {
         match key {
             "run_id" => value.clone_into(&mut info.run_id),
+            "redis_version" => value.clone_into(&mut info.version),
             // Valkey's own follows the one that it is compatible with.
-            "redis_version" | "valkey_version" => value.clone_into(&mut info.version),
+            "valkey_version" => (info.version, info.is_valkey) = (value.to_owned(), true),
             "unexpected_error_replies" => info.has_skipped_commands = value != "0",
             "config_file" => value.clone_into(&mut info.config_file),
             "role" => role = if value == "master" { "master" } else { "slave" },

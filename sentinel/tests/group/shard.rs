@@ -19,6 +19,8 @@ use crate::world::wait_for;
 const SLOTS: &str = "0-8191";
 /// A key in slot 3300.
 const KEY: &str = "b";
+/// A key in slot 8195.
+const IMPORTED: &str = "imported5954";
 const USERS: &str = "user duke on >duke-secret +ping +info +multi +exec +client|kill +client|setname +client|pause +client|unpause \
     +cluster|nodes +cluster|failover +cluster|forget +cluster|addslotsrange +cluster|delslotsrange +cluster|bumpepoch \
     +cluster|replicate +config|get +config|set\nuser replica on >replica-secret +psync +sync +replconf\n";
@@ -210,6 +212,23 @@ fn a_switchover_redirects_a_client_and_loses_no_write() {
 #[test]
 fn a_failover_waits_for_the_step_and_then_takes_the_imported_slots() {
     let mut shard = Shard::start("shard-step", "");
+    // The replicas get a key of the step, but do not hear that their master owns its slot.
+    let source = text(&run(&shard.other, "CLUSTER MYID").unwrap());
+    let mut client = shard.servers[0].connect();
+    for command in [
+        &["CLUSTER", "SETSLOT", "8195", "IMPORTING", &source][..],
+        &["ASKING"],
+        &["SET", IMPORTED, "1"],
+        &["CLUSTER", "SETSLOT", "8195", "STABLE"],
+    ] {
+        client.ask(command).unwrap();
+    }
+    for replica in &shard.servers[1..] {
+        wait_for("the key is replicated", || {
+            ensure!(text(&run(replica, "DBSIZE")?) == "2");
+            Ok(())
+        });
+    }
     shard.tell(&format!("DUKE SLOTS 2 {SLOTS} 8192-8200"));
     shard.dukes[0].restart();
     shard.servers[0].process.kill();
@@ -224,4 +243,9 @@ fn a_failover_waits_for_the_step_and_then_takes_the_imported_slots() {
     let master = shard.settled(&[1, 2]);
     let routed = entry(&shard.other, master.address()).unwrap();
     assert!(routed.ends_with(" 0-8200"), "{routed}");
+    assert_eq!(master.text(&["GET", IMPORTED]).unwrap(), "1");
+    wait_for("the new master knows the source's slots", || {
+        ensure!(entry(master, shard.other.address())?.ends_with(" 8201-16383"));
+        Ok(())
+    });
 }

@@ -13,6 +13,7 @@ pub(super) struct ClusterNode {
     pub(super) id: String,
     /// The ID of its master, if it is a replica.
     pub(super) master_id: Option<String>,
+    pub(super) slots: Slots,
 }
 
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -29,11 +30,12 @@ pub(super) struct ClusterView {
 }
 
 impl ClusterNode {
-    fn new(line: &Node<'_>) -> Self {
-        Self {
+    fn new(line: &Node<'_>) -> Option<Self> {
+        Some(Self {
             id: line.id.to_owned(),
             master_id: line.master.map(str::to_owned),
-        }
+            slots: Slots::read(line.slot_words())?,
+        })
     }
 }
 
@@ -50,8 +52,8 @@ impl ClusterView {
         let head = lines.iter().find(|line| Some(line.id) == head_id);
         let others = lines.iter().filter(|line| line.id != myself.id);
         Some(Self {
-            myself: ClusterNode::new(myself),
-            others: others.map(ClusterNode::new).collect(),
+            myself: ClusterNode::new(myself)?,
+            others: others.map(ClusterNode::new).collect::<Option<_>>()?,
             is_master,
             is_unjoined: head.is_none_or(|head| head.bus_port == Some(PLACEHOLDER_BUS_PORT)),
             shard_slots: Slots::read(head.into_iter().flat_map(Node::slot_words))?,

@@ -137,6 +137,7 @@ impl Closed {
         Some(transaction::promote(
             view,
             &report.login,
+            &node.info,
             slots.as_deref(),
             &forgotten,
         ))
