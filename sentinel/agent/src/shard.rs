@@ -33,6 +33,10 @@ use crate::supervisor::Supervisor;
 
 const NODES: [&str; 2] = ["CLUSTER", "NODES"];
 const FILE_DIRECTIVE: &str = "cluster-config-file";
+/// Unless this is off, Redis does not start in Cluster mode without `tls-cluster`. Servers that lack it do not start with it.
+const BUS_DIRECTIVE: &str = "cluster-bus-port-protected-mode";
+/// The release candidates of Redis 8.12, which first turned it on.
+const BUS_PROTECTED_SINCE: (u32, u32) = (8, 11);
 /// How long the search for a master may delay the server's start.
 const MASTER_TIMEOUT: Duration = Duration::from_secs(2);
 /// The interval between checks.
@@ -98,6 +102,13 @@ impl Shard {
         let placeholder = Placeholder::read(&self.variables)?;
         self.start().tls_port = self.tls_port.filter(|_| uses_tls);
         self.monitor.set_listed(false);
+        let mut options = Vec::new();
+        if !uses_tls
+            && directive(BUS_DIRECTIVE)?.is_none()
+            && self.supervisor.redis_series().await >= Some(BUS_PROTECTED_SINCE)
+        {
+            options.extend([format!("--{BUS_DIRECTIVE}"), "no".to_owned()]);
+        }
 
         let identity = Identity::new(&self.variables.id, self.dukes.announced);
         let find = async { self.view_of(self.other_master().await?, &mut None).await };
@@ -112,7 +123,8 @@ impl Shard {
         info!(node = identity.id, follows, "created a cluster identity");
         self.start().placeholder = master.is_none().then_some(placeholder);
         // The configuration may change before the server reads it. Without its file the server would start as a master.
-        Ok(vec![format!("--{FILE_DIRECTIVE}"), name])
+        options.extend([format!("--{FILE_DIRECTIVE}"), name]);
+        Ok(options)
     }
 
     /// Keeps the server a member of the cluster, and a replica of the master that the Dukes report.

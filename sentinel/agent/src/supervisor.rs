@@ -20,6 +20,7 @@ mod modules;
 mod output;
 mod process;
 mod reading;
+mod release;
 mod replay;
 mod shedding;
 
@@ -31,7 +32,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime};
 
 use rustix::process::Signal;
-use tokio::sync::{Mutex as Gate, MutexGuard as Closed};
+use tokio::sync::{Mutex as Gate, MutexGuard as Closed, OnceCell};
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 use tracing::{info, warn};
@@ -62,6 +63,8 @@ pub(crate) const SERVE_STALE_DATA: &str = "replica-serve-stale-data";
 #[derive(Debug)]
 pub(crate) struct Supervisor {
     command: Vec<OsString>,
+    /// The output of the server's `--version`.
+    version: OnceCell<String>,
     /// The folder with the server's data, if that is known.
     data: Option<PathBuf>,
     /// How often in a row it is started again.
@@ -88,6 +91,7 @@ impl Supervisor {
                 modules::options(&settings.modules)?,
             ]
             .concat(),
+            version: OnceCell::new(),
             data: settings.data.clone(),
             restarts: settings.restarts,
             reaper: Reaper::start()?,

@@ -10,6 +10,7 @@ mod aof;
 
 use std::fs;
 use std::io;
+use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -28,6 +29,8 @@ const PART_MIN: u64 = 64 << 10;
 const FAILURES_MAX: u32 = 5;
 /// Each fold loads the base, so this bounds the time of a start.
 const FOLDS_MAX: u32 = 24;
+/// The series of Redis that skip `HPERSIST` in a replay once the field's old deadline has passed.
+const SKIPS_HPERSIST: Range<(u32, u32)> = (7, 4)..(8, 12);
 
 impl Supervisor {
     /// Shortens the AOF if the last start did not load it, and counts that in `folds`. Returns when the guard is to kill the
@@ -37,7 +40,11 @@ impl Supervisor {
         options: impl AsyncFn() -> io::Result<Vec<String>>,
         folds: &mut u32,
     ) -> Kill {
-        if !(self.selects_files() && self.memory.has_limit() && self.loads_aof().await) {
+        if !(self.selects_files() && self.loads_aof().await) {
+            return Kill::Never;
+        }
+        self.keep_persisted_fields().await;
+        if !self.memory.has_limit() {
             return Kill::Never;
         }
         while *folds < FOLDS_MAX {
@@ -57,6 +64,18 @@ impl Supervisor {
         self.forget_replay().await;
         drop(self.on_disk(aof::remove_part).await);
         Kill::Never
+    }
+
+    async fn keep_persisted_fields(&self) {
+        let series = self.redis_series().await;
+        if series.is_some_and(|it| SKIPS_HPERSIST.contains(&it))
+            && let Err(error) = self
+                .on_disk(|it| Aof::read(it)?.keep_persisted_fields())
+                .await
+            && error.kind() != io::ErrorKind::NotFound
+        {
+            warn!(%error, "cannot prepare the AOF, so the server may lose hash fields whose TTL HPERSIST had removed");
+        }
     }
 
     /// Records that the last start did not fail for lack of memory.

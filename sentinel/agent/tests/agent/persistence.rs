@@ -243,3 +243,28 @@ fn a_script_is_not_started_if_the_snapshot_cannot_be_offered() {
     refused.logs("cannot prepare the RDB file");
     assert_eq!(fs::read(master.file("dump.rdb")).unwrap(), saved);
 }
+
+#[test]
+fn a_value_whose_ttl_was_removed_survives_a_crash_after_its_old_deadline() {
+    let mut master = Master::start("persisted", DIRECT, AOF);
+    let ask = |line: &str| master.agent.ask(&line.split(' ').collect::<Vec<_>>());
+    let has_field_ttls = matches!(ask("HTTL 0:none FIELDS 1 f"), Some(Frame::Array(_)));
+    let removal = if has_field_ttls {
+        ["HPEXPIRE hash 200 FIELDS 1 f", "HPERSIST hash FIELDS 1 f"]
+    } else {
+        ["PEXPIRE hash 200", "PERSIST hash"]
+    };
+    let script = removal.map(|it| format!("redis.call('{}')", it.replace(' ', "','")));
+    ask("HSET hash f kept");
+    ask(&format!("EVAL {} 0", script.join(";")));
+    ask("SET clock 1 PX 300");
+    wait_for("the deadline", || {
+        ask("EXISTS clock") == Some(Frame::Integer(0))
+    });
+    master.restart(true);
+    master.has_keys(11);
+    assert_eq!(
+        master.agent.ask(&["HGET", "hash", "f"]),
+        Some(Frame::bulk("kept"))
+    );
+}

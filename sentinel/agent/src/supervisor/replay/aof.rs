@@ -3,6 +3,8 @@
 //! The beginning becomes an AOF of its own that ends with `SAVE` and `SHUTDOWN`. The server runs both while it still loads, so it
 //! expires no key whose deadline a later command extends, and never serves the incomplete data.
 
+mod persisted;
+
 use std::fs::{self, File};
 use std::io::{
     self, BufRead as _, BufReader, ErrorKind, Read as _, Seek as _, SeekFrom, Write as _,

@@ -150,3 +150,25 @@ fn an_aof_stays_as_it_is_if_it_is_damaged_or_the_server_saved_nothing() {
         fs::remove_dir_all(folder).unwrap();
     }
 }
+
+#[test]
+fn each_hpersist_gets_a_distant_deadline_once_and_the_rest_stays() {
+    let (near, persist) = ("HPEXPIREAT h 5 FIELDS 2 a b", "hpersist h FIELDS 2 a b");
+    let (distant, torn) = (
+        "HPEXPIREAT h 32503680000000 FIELDS 2 a b",
+        "*5\r\n$8\r\nHPERSIST\r\n$1\r\nh",
+    );
+    let untouched = "SET hpersist 1,#TS:5\r\n";
+    let last = format!("{near},{persist},MULTI,{persist},EXEC,DEL k,{torn}");
+    let folder = aof("persisted", &[untouched, &last]);
+    let expected =
+        format!("{near},{distant},{persist},MULTI,{distant},{persist},EXEC,DEL k,{torn}");
+    for _ in 0..2 {
+        let aof = Aof::read(&folder).unwrap();
+        aof.keep_persisted_fields().unwrap();
+        let files = ["i0", "i1"].map(|name| fs::read_to_string(aof.path(name)).unwrap());
+        assert_eq!(files, [commands(untouched), commands(&expected)]);
+        assert_eq!(last_written(&folder).unwrap(), Some(UNIX_EPOCH + WRITTEN));
+    }
+    fs::remove_dir_all(folder).unwrap();
+}
