@@ -100,7 +100,7 @@ impl Decoder {
 
     /// Whether the write takes data out of one key and puts it into another. Blocking forms are replicated as these.
     pub(crate) fn is_move(&self) -> bool {
-        let verbs = ["lmove", "move", "rename", "rpoplpush", "smove"];
+        let verbs = ["lmove", "move", "rename", "rpoplpush", "smove", "zmove"];
         verbs.iter().any(|it| self.name.starts_with(it.as_bytes()))
     }
 

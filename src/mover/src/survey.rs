@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use anyhow::{Context as _, Result, anyhow, bail};
+use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use bytes::Bytes;
 use jiff::SignedDuration;
 use pipeline_mover_api::Failure;
@@ -37,7 +37,7 @@ pub(crate) async fn run(survey: &Survey, session: &mut Session) -> Result<Event>
     if let Some(choice) = &survey.backup {
         found.now = Box::pin(read_backup(survey, choice, session)).await?;
     } else {
-        found.now = Box::pin(read_snapshot(&survey.servers, session)).await?;
+        found.now = Box::pin(read_snapshot(survey, session)).await?;
         found.memory = Box::pin(memory(&survey.servers, session)).await;
     }
     Ok(Event::Surveyed(Box::new(found)))
@@ -58,8 +58,9 @@ async fn memory(servers: &Servers, session: &mut Session) -> BTreeMap<String, u6
     }
 }
 
-async fn read_snapshot(servers: &Servers, session: &mut Session) -> Result<Contents> {
+async fn read_snapshot(survey: &Survey, session: &mut Session) -> Result<Contents> {
     const REMEDY: &str = "run kubectl pipeline explain, or read a backup with --backup latest";
+    let servers = &survey.servers;
     let source = patiently(async || match &servers.replicas {
         Some(replicas) => snapshot::replica(replicas, &servers.group).await,
         None => group::connect(&servers.master, &servers.group).await,
@@ -74,7 +75,7 @@ async fn read_snapshot(servers: &Servers, session: &mut Session) -> Result<Conte
     let keys = info.keys();
     let mut snapshot = Snapshot::request(client, info).await.map_err(broken)?;
     let next = async || snapshot.body.next().await.map_err(broken);
-    let contents = read("the snapshot", keys, next, session).await?;
+    let contents = read(survey, "the snapshot", keys, next, session).await?;
     Ok(Contents {
         time: snapshot.time,
         ..contents
@@ -94,7 +95,7 @@ async fn read_backup(survey: &Survey, choice: &Choice, session: &mut Session) ->
     }
     let mut chunks = Prefetch::chunks(&store, &key, backup.bytes);
     let next = async || Ok(chunks.next().await?.map(|(_, chunk)| chunk));
-    let contents = read(&name, backup.keys, next, session).await?;
+    let contents = read(survey, &name, backup.keys, next, session).await?;
     Ok(Contents {
         backup: Some(backup.id.clone()),
         time: backup.time,
@@ -128,6 +129,7 @@ fn choose<'a>(backups: &'a [Backup], choice: &Choice) -> Result<&'a Backup> {
 
 /// Reads a file of about `expected` keys. A thread parses each chunk while the next arrives.
 async fn read(
+    survey: &Survey,
     name: &str,
     expected: u64,
     mut next: impl AsyncFnMut() -> Result<Option<Bytes>>,
@@ -139,11 +141,8 @@ async fn read(
     let mut checksum = rdb::Checksum::new();
     while let Some(chunk) = next().await? {
         checksum.update(&chunk);
-        // Only the rest of the checksum can follow the last entry. Otherwise the parser has failed.
-        let is_trailer = chunk.len() < rdb::TRAILER_BYTES;
-        if sender.send(chunk).await.is_err() && !is_trailer {
-            break;
-        }
+        // If the parser has stopped, the checksum shows whether the file is damaged or only has an unknown type.
+        sender.send(chunk).await.unwrap_or_default();
         let tenths = (keys.load(Ordering::Relaxed) * 10 / expected.max(1)).min(9);
         let state = format!("reading {name}: {}% of {expected} keys", tenths * 10);
         session.progress(state).await;
@@ -155,6 +154,18 @@ async fn read(
     checksum
         .finish()
         .map_err(|why| anyhow!("cannot read {name}: {why}"))?;
+    if let Some(why) = counter.unknown {
+        // The missing keys would appear as growth or as deletions.
+        ensure!(
+            survey.since.is_none(),
+            "cannot compare {name}: {why}; upgrade the operator, or leave out --since"
+        );
+        let count = keys.load(Ordering::Relaxed);
+        let text = format!(
+            "only {count} of about {expected} keys in {name} are counted, because {why}; upgrade the operator to count them all"
+        );
+        session.send(&Event::Warning(text)).await;
+    }
     Ok(Contents {
         patterns: counter.patterns.heaviest(PATTERNS_MAX),
         databases: counter.databases.into_iter().collect(),
@@ -171,6 +182,8 @@ struct Counter {
     patterns: Patterns<Tally>,
     databases: BTreeMap<u64, Tally>,
     largest: Vec<LargeKey>,
+    /// Why the rest of the file is not counted.
+    unknown: Option<String>,
 }
 
 impl Visitor for Counter {
@@ -188,6 +201,11 @@ impl Visitor for Counter {
 
     fn bytes(&mut self, count: u64) {
         self.value.add_binary(count);
+    }
+
+    fn accepts_part(&mut self, why: &str) -> bool {
+        self.unknown = Some(why.to_owned());
+        true
     }
 
     fn end(&mut self, key: &Key) {

@@ -14,12 +14,13 @@ const REDIS: &[Row] = &[
     ((8, 6), 13),
     ((8, 8), 14),
     ((8, 10), 15),
+    ((8, 12), 17),
 ];
-const VALKEY: &[Row] = &[((7, 2), COMMON), ((9, 0), 80)];
+const VALKEY: &[Row] = &[((7, 2), COMMON), ((9, 0), 80), ((9, 2), 81)];
 
 /// The newest series that the tables cover.
-const LAST_REDIS: (u32, u32) = (8, 10);
-const LAST_VALKEY: (u32, u32) = (9, 1);
+const LAST_REDIS: (u32, u32) = (8, 12);
+const LAST_VALKEY: (u32, u32) = (9, 2);
 
 /// An RDB format.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -108,6 +109,9 @@ mod tests {
             ("redis:8.2", "redis:8.6", false),
             ("redis:8.8", "redis:8.10", false),
             ("redis:8.8", "redis:8.12", false),
+            ("redis:8.10", "redis:8.12", false),
+            ("valkey:9.1", "valkey:9.2", false),
+            ("valkey:9.2", "valkey:9.1", true),
             ("redis:7.0", "valkey:8.1", false),
             ("redis:7.2", "valkey:8.1", true),
             ("redis:8", "valkey:9.0", false),
@@ -122,13 +126,15 @@ mod tests {
     #[test]
     fn a_release_newer_than_the_table_may_read_any_format_of_its_family() {
         for (image, header, expected) in [
-            ("redis:8.12", "REDIS0016", true),
+            ("redis:8.14", "REDIS0018", true),
+            ("redis:8.12", "REDIS0017", true),
+            ("redis:8.12", "REDIS0018", false),
             ("redis:8.10", "REDIS0016", false),
             ("redis:8", "REDIS0015", true),
             ("redis:8.8.3", "REDIS0015", false),
             ("redis:7", "REDIS0013", false),
             ("redis:8.10", "VALKEY080", false),
-            ("valkey:10.0", "VALKEY081", true),
+            ("valkey:10.0", "VALKEY082", true),
             ("valkey:9.1", "VALKEY081", false),
         ] {
             let written = RdbFormat::of_header(header).unwrap();

@@ -8,6 +8,9 @@ use duke_resp::Frame;
 use super::command::{Command, quote};
 use crate::connection::Connection;
 
+/// The commands that Redis replicates but describes to no client, each with the index of the key that it writes.
+const HIDDEN: [(&str, usize); 2] = [("bitconvert", 1), ("bitroarop", 2)];
+
 enum Rule {
     /// The keys are at fixed places.
     Ranges(Vec<KeyRange>),
@@ -91,6 +94,10 @@ impl KeyRange {
 }
 
 async fn learn(server: &mut Connection, name: &[u8]) -> Result<Rule> {
+    if let Some((_, first)) = HIDDEN.into_iter().find(|it| it.0.as_bytes() == name) {
+        let (last, step) = (0, 1);
+        return Ok(Rule::Ranges(vec![KeyRange { first, last, step }]));
+    }
     let reply = server.call(&[b"COMMAND".as_slice(), b"INFO", name]).await?;
     let entry = reply.as_array().and_then(|all| all.first()?.as_array());
     let entry = entry.with_context(|| {

@@ -23,8 +23,10 @@ const VALKEY_9_0: &str = "\
     ZRANGESTORE ZRANK ZREM ZREMRANGEBYLEX ZREMRANGEBYRANK ZREMRANGEBYSCORE ZREVRANGE ZREVRANGEBYLEX ZREVRANGEBYSCORE ZREVRANK \
     ZSCAN ZSCORE ZUNION ZUNIONSTORE";
 const VALKEY_9_1: &str = "CLUSTERSCAN HGETDEL MSETEX";
+/// Without those that Redis lacks. Its `HOTKEYS` has other subcommands.
+const VALKEY_9_2: &str = "DELEX INCREX XACKDEL XDELEX";
 /// Redis generates these itself, and counts them when it receives them as a replica.
-const INTERNAL: &str = "TRIMSLOTS XIDMPRECORD";
+const INTERNAL: &str = "BITCONVERT BITROAROP TRIMSLOTS XIDMPRECORD";
 
 /// The commands that a reply to `INFO commandstats` counts, in upper case and without subcommands.
 pub(super) fn used(statistics: &str) -> BTreeSet<String> {
@@ -38,8 +40,14 @@ pub(super) fn used(statistics: &str) -> BTreeSet<String> {
 
 /// Those of `used` that are not built into this series of Valkey, which is 9.0 or later.
 pub(super) fn missing(used: &BTreeSet<String>, series: (u32, u32)) -> Vec<&str> {
-    let added = if series >= (9, 1) { VALKEY_9_1 } else { "" };
-    let known = [VALKEY_9_0, added, INTERNAL].into_iter();
+    let since = |first, names| if series >= first { names } else { "" };
+    let known = [
+        VALKEY_9_0,
+        since((9, 1), VALKEY_9_1),
+        since((9, 2), VALKEY_9_2),
+        INTERNAL,
+    ]
+    .into_iter();
     let known: BTreeSet<&str> = known.flat_map(str::split_whitespace).collect();
     let used = used.iter().map(String::as_str);
     used.filter(|name| !known.contains(name)).collect()
@@ -58,5 +66,6 @@ mod tests {
         );
         assert_eq!(missing(&used, (9, 0)), ["DELEX", "JSON.GET", "MSETEX"]);
         assert_eq!(missing(&used, (9, 1)), ["DELEX", "JSON.GET"]);
+        assert_eq!(missing(&used, (9, 2)), ["JSON.GET"]);
     }
 }

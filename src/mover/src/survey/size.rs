@@ -11,6 +11,9 @@ const TABLE_ENTRY: u64 = 24;
 const TABLE: u64 = 64;
 /// A sorted set's structure and the head of its skip list.
 const SKIP_LIST: u64 = 660;
+/// The same with a B+ tree, whose first leaf is mostly empty.
+const REDIS_TREE: u64 = 350;
+const VALKEY_TREE: u64 = 2600;
 /// A list, and each of its nodes.
 const LIST_NODE: u64 = 40;
 /// What a stream reserves for the node to which it appends.
@@ -28,10 +31,14 @@ pub(super) enum Server {
     Redis7_2,
     /// Embeds the key in its object, and reports listpacks without the allocator's rounding.
     Redis8_2,
+    /// Also packs the members of a large sorted set into the leaves of a B+ tree.
+    Redis8_12,
     /// Embeds the key in its object, and has tables without entries.
     Valkey8_1,
     /// Also embeds longer strings.
     Valkey9_1,
+    /// Also has a B+ tree for a large sorted set.
+    Valkey9_2,
 }
 
 impl Server {
@@ -43,8 +50,10 @@ impl Server {
             .map(str::parse::<u32>);
         let version = (numbers.next()?.ok()?, numbers.next()?.ok()?);
         match property {
+            b"valkey-ver" if version >= (9, 2) => Some(Self::Valkey9_2),
             b"valkey-ver" if version >= (9, 1) => Some(Self::Valkey9_1),
             b"valkey-ver" if version >= (8, 1) => Some(Self::Valkey8_1),
+            b"redis-ver" if version >= (8, 12) => Some(Self::Redis8_12),
             b"redis-ver" if version >= (8, 2) => Some(Self::Redis8_2),
             b"redis-ver" if version < (7, 2) => Some(Self::Redis7_0),
             _ => None,
@@ -52,7 +61,11 @@ impl Server {
     }
 
     const fn is_valkey(self) -> bool {
-        matches!(self, Self::Valkey8_1 | Self::Valkey9_1)
+        matches!(self, Self::Valkey8_1 | Self::Valkey9_1 | Self::Valkey9_2)
+    }
+
+    const fn is_redis_8(self) -> bool {
+        matches!(self, Self::Redis8_2 | Self::Redis8_12)
     }
 
     const fn embeds_keys(self) -> bool {
@@ -60,7 +73,7 @@ impl Server {
     }
 
     fn listpack(self, length: u64) -> u64 {
-        if self == Self::Redis8_2 {
+        if self.is_redis_8() {
             length
         } else {
             allocated(length)
@@ -113,12 +126,13 @@ impl Value {
         let (kind, encoding) = match code {
             0 => (0, Encoding::String),
             1 | 10 | 14 | 18 => (1, Encoding::List),
-            2 => (2, Encoding::Set),
-            11 | 20 => (2, Encoding::Packed),
+            2 | 35 => (2, Encoding::Set),
+            11 | 20 | 34 => (2, Encoding::Packed),
             3 | 5 => (3, Encoding::SortedSet),
             12 | 17 => (3, Encoding::Packed),
             4 | 22 | 24 => (4, Encoding::Hash),
-            9 | 13 | 16 | 25 => (4, Encoding::Packed),
+            9 | 13 | 16 | 25 | 30 => (4, Encoding::Packed),
+            32 => (4, Encoding::Opaque),
             15 | 19 | 21 | 26 | 27 => (5, Encoding::Stream),
             7 => (6, Encoding::Opaque),
             _ => (7, Encoding::Opaque),
@@ -137,8 +151,13 @@ impl Value {
         let is_second = self.strings.is_multiple_of(2);
         self.bytes += match self.encoding {
             Encoding::Packed | Encoding::List => server.listpack(length),
-            Encoding::Set if server == Server::Redis8_2 && length < 32 => string(length),
+            Encoding::Set if server.is_redis_8() && length < 32 => string(length),
             Encoding::Set => allocated(string(length)),
+            // The leaves have some spare room.
+            Encoding::SortedSet if server == Server::Redis8_12 => length + length / 14 + 14,
+            Encoding::SortedSet if server == Server::Valkey9_2 => {
+                allocated(8 + string(length)) + 24
+            }
             // A node has 1.33 levels on average.
             Encoding::SortedSet if server.is_valkey() => allocated(32 + string(length)) + 5,
             Encoding::SortedSet if server.embeds_keys() => allocated(40 + string(length)) + 5,
@@ -175,11 +194,13 @@ impl Value {
             }
             Encoding::Packed | Encoding::List => 0,
             Encoding::Set => server.table(self.strings),
+            Encoding::SortedSet if server == Server::Redis8_12 => REDIS_TREE,
+            Encoding::SortedSet if server == Server::Valkey9_2 => VALKEY_TREE,
             Encoding::SortedSet => SKIP_LIST + server.table(self.strings),
             Encoding::Hash => server.table(self.strings / 2),
             Encoding::Stream => {
                 let reserve = STREAM_NODE.saturating_sub(allocated(self.last));
-                let (reserve, pending) = if server == Server::Redis8_2 {
+                let (reserve, pending) = if server.is_redis_8() {
                     (0, 142)
                 } else {
                     (reserve, 77)
@@ -196,8 +217,8 @@ impl Value {
         let embedded = self.last + 4;
         let (shared, limit) = match self.server {
             Server::Redis7_0 | Server::Redis7_2 => (OBJECT + embedded, 64),
-            Server::Redis8_2 | Server::Valkey8_1 => (object + embedded, 64),
-            Server::Valkey9_1 => (object - 8 + embedded, 128),
+            Server::Redis8_2 | Server::Redis8_12 | Server::Valkey8_1 => (object + embedded, 64),
+            Server::Valkey9_1 | Server::Valkey9_2 => (object - 8 + embedded, 128),
         };
         if self.is_integer {
             head

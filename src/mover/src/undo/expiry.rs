@@ -14,6 +14,7 @@ pub(super) struct Expiry {
     hash: Option<Box<Hash>>,
 }
 
+/// The fields of a hash, or the members of a set.
 #[derive(Clone, Default)]
 struct Hash {
     fields: HashMap<Vec<u8>, i64>,
@@ -30,14 +31,15 @@ impl Expiry {
         // Masters replicate every relative time as an absolute one.
         let pxat = |first| command.number::<i64>(command.option(first, "PXAT")? + 1);
         let keeps = |first| command.option(first, "KEEPTTL").is_some();
-        let fields = || command.option(2, "FIELDS").map_or(usize::MAX, |it| it + 2);
+        let list = |name| command.option(2, name).map_or(usize::MAX, |it| it + 2);
+        let (fields, members) = (|| list("FIELDS"), || list("MEMBERS"));
         match write.name.as_slice() {
             b"del" | b"unlink" => {
                 let Self { key, hash } = std::mem::take(self);
                 let is_emptied = hash.is_some_and(|it| it.expired_in == Some(write.start));
                 return write.keys.len() == 1 && (is_past(key) || is_emptied);
             }
-            b"hdel" => {
+            b"hdel" | b"srem" => {
                 let Some(hash) = &mut self.hash else {
                     return false;
                 };
@@ -59,7 +61,11 @@ impl Expiry {
             b"hpersist" => self.set_fields(command, fields(), 1, None),
             b"hsetex" if !keeps(2) => self.set_fields(command, fields(), 2, pxat(2)),
             b"hset" | b"hmset" => self.set_fields(command, 2, 2, None),
-            b"bitop" | b"copy" | b"move" | b"mset" | b"rename" | b"renamenx" | b"sort" => {
+            b"spexpireat" => self.set_fields(command, members(), 1, command.number(2)),
+            b"spersist" => self.set_fields(command, members(), 1, None),
+            b"saddex" if !keeps(2) => self.set_fields(command, members(), 1, pxat(2)),
+            b"bitop" | b"bitroarop" | b"copy" | b"move" | b"mset" | b"rename" | b"renamenx"
+            | b"sort" => {
                 *self = Self::default();
             }
             name if name.ends_with(b"store") => *self = Self::default(),

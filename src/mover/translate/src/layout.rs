@@ -79,7 +79,17 @@ const PRODUCERS: Field = Dropped(&[TWO_LENGTHS, List(&[Text, IDEMPOTENT_IDS]), T
 
 /// The code that Valkey gets in place of `code`, if any, and what follows it.
 pub(crate) const fn layout(code: u8) -> (Option<u8>, &'static [Field]) {
-    let fields: &[Field] = match code {
+    let translated = match code {
+        24 | 25 => Some(EXPIRING_HASH),
+        26 | 27 => Some(STREAM),
+        244 | 247 => None,
+        _ => Some(code),
+    };
+    (translated, fields(code))
+}
+
+const fn fields(code: u8) -> &'static [Field] {
+    match code {
         0 | 9..=13 => &[Key, Text],
         1 | 2 | 14 => &[Key, List(&[Text])],
         3 => &[Key, List(&[Text, Score])],
@@ -110,7 +120,21 @@ pub(crate) const fn layout(code: u8) -> (Option<u8>, &'static [Field]) {
             Key,
             Refused("is a compact hash, which Valkey does not have"),
         ],
-        6 | 8 | 22 | 23 | 33..=127 => &[Key, Refused("has a type that the mover does not know")],
+        33 => &[
+            Key,
+            Refused("is a compressed bitmap, which Valkey does not have"),
+        ],
+        34 | 35 => &[
+            Key,
+            Refused("is a set with member TTLs, which Valkey does not have"),
+        ],
+        6 | 8 | 22 | 23 | 36..=127 => &[Key, Refused("has a type that the mover does not know")],
+        // The key's type follows.
+        241 => &[
+            Bytes(1),
+            Key,
+            Refused("is protected from eviction with BLESS, which Valkey does not have"),
+        ],
         // Templates precede all keys, so the error cannot name one.
         242 => &[Refused(
             "has templates of compact hashes, which Valkey does not have; rewrite such hashes with HSET",
@@ -136,14 +160,26 @@ pub(crate) const fn layout(code: u8) -> (Option<u8>, &'static [Field]) {
         SELECT_DATABASE => &[Database],
         END_OF_FILE => &[],
         _ => &[Refused("has an opcode that the mover does not know")],
-    };
-    let translated = match code {
-        24 | 25 => Some(EXPIRING_HASH),
-        26 | 27 => Some(STREAM),
-        244 | 247 => None,
-        _ => Some(code),
-    };
-    (translated, fields)
+    }
+}
+
+/// What follows `code` in a file of Redis, whether or not Valkey has an equivalent. `None` if unknown, or if the layout depends on
+/// the data.
+pub(crate) const fn redis_layout(code: u8) -> Option<&'static [Field]> {
+    match code {
+        // A compact hash as a listpack, which begins with the number of its template.
+        30 => Some(&[Key, Text]),
+        // A compressed bitmap, after the length of the plain one.
+        33 => Some(&[Key, Length, Text]),
+        34 => Some(&[Key, MinimumDeadline, Text]),
+        35 => Some(&[Key, MinimumDeadline, List(&[RelativeDeadline, Text])]),
+        241 => Some(&[]),
+        243 => Some(&[List(&[Bytes(4), ModuleValues])]),
+        _ => match layout(code).1 {
+            [.., Refused(_)] => None,
+            fields => Some(fields),
+        },
+    }
 }
 
 /// What follows `code` in a file of Valkey, which numbers its newer types and opcodes independently. `None` if unknown.
@@ -152,7 +188,9 @@ pub(crate) const fn valkey_layout(code: u8) -> Option<&'static [Field]> {
         EXPIRING_HASH => Some(&[Key, List(&[Text, Text, Bytes(8)])]),
         // A running slot import: the job's name, and the first and last slot of each range.
         243 => Some(&[Text, List(&[TWO_LENGTHS])]),
-        23..=242 => None,
-        _ => Some(layout(code).1),
+        // A path hash: the fields and values of each path.
+        23 => Some(&[Key, List(&[Text, List(&[Text, Text])])]),
+        24..=242 => None,
+        _ => redis_layout(code),
     }
 }

@@ -19,7 +19,7 @@ pub(crate) const NO_DEADLINE: i64 = -1;
 pub enum Valkey {
     /// Valkey 9.0, which has the longer form.
     V9_0,
-    /// Valkey 9.1 or later.
+    /// Valkey 9.1 or later. Up to 9.1.2 it has the shorter form, and later releases read both.
     V9_1,
 }
 

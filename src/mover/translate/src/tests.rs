@@ -123,6 +123,15 @@ fn data_without_an_equivalent_is_refused_by_name() {
         ),
         (b"\xf2".to_vec(), "the RDB data has templates of compact"),
         (b"\x1e\x01h".to_vec(), r#"key "h" is a compact hash"#),
+        (b"\x21\x01b".to_vec(), r#"key "b" is a compressed bitmap"#),
+        (
+            b"\x23\x01s".to_vec(),
+            r#"key "s" is a set with member TTLs"#,
+        ),
+        (
+            b"\xf1\0\x01k".to_vec(),
+            r#"key "k" is protected from eviction"#,
+        ),
         (b"\xf0".to_vec(), "the RDB data has an opcode"),
         (
             [b"\x1b", STREAM, b"\x01"].concat(),

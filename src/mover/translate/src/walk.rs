@@ -1,11 +1,16 @@
 //! Walks through an RDB file, to find its databases or the sizes of its keys. No value is kept.
 
+use std::collections::HashMap;
 use std::io::BufRead;
 
 use crate::encoding::{Form, Text, integer, size};
 use crate::error::printable;
-use crate::layout::{END_OF_FILE, Field, SELECT_DATABASE, layout, valkey_layout};
+use crate::layout::{END_OF_FILE, Field, SELECT_DATABASE, redis_layout, valkey_layout};
 
+/// The codes of Redis whose layout depends on the data.
+const ARRAY: u8 = 28;
+const COMPACT_HASH: u8 = 32;
+const TEMPLATE: u8 = 242;
 const PROPERTY: u8 = 250;
 const EXPIRY_MILLIS: u8 = 252;
 const EXPIRY_SECONDS: u8 = 253;
@@ -48,6 +53,11 @@ pub trait Visitor {
 
     /// The key is complete.
     fn end(&mut self, _key: &Key) {}
+
+    /// The walk ends at an entry whose length is unknown, which this clause describes. Returns whether the keys so far are of use.
+    fn accepts_part(&mut self, _why: &str) -> bool {
+        false
+    }
 }
 
 impl Visitor for () {}
@@ -69,7 +79,11 @@ pub fn keys<V: Visitor>(file: impl BufRead, visitor: V) -> Result<V, String> {
         match reader.entry() {
             Some(true) => {}
             Some(false) => return Ok(reader.visitor),
-            None => return Err(reader.unknown.unwrap_or_else(|| TRUNCATED.to_owned())),
+            None => {
+                let why = reader.unknown.ok_or(TRUNCATED)?;
+                let is_of_use = reader.visitor.accepts_part(&why);
+                return is_of_use.then_some(reader.visitor).ok_or(why);
+            }
         }
     }
 }
@@ -79,6 +93,8 @@ struct Reader<R, V> {
     visitor: V,
     is_valkey: bool,
     key: Key,
+    /// The number of fields in each template of compact hashes.
+    templates: HashMap<u64, u64>,
     /// Describes the entry at which the walk ended, if its layout is not known.
     unknown: Option<String>,
 }
@@ -93,6 +109,7 @@ impl<R: BufRead, V: Visitor> Reader<R, V> {
             visitor,
             is_valkey,
             key: Key::default(),
+            templates: HashMap::new(),
             unknown: None,
         })
     }
@@ -103,9 +120,8 @@ impl<R: BufRead, V: Visitor> Reader<R, V> {
         let fields = if self.is_valkey {
             valkey_layout(code)
         } else {
-            Some(layout(code).1)
+            redis_layout(code)
         };
-        let fields = fields.filter(|all| !matches!(all.last(), Some(Field::Refused(_))));
         match (code, fields) {
             (END_OF_FILE, _) => return Some(false),
             (SELECT_DATABASE, _) => self.key.database = self.length()?,
@@ -124,11 +140,13 @@ impl<R: BufRead, V: Visitor> Reader<R, V> {
                 self.key.expiry_second = i32::from_le_bytes(self.array()?).into();
             }
             (OPCODE_MIN.., Some(fields)) => self.fields(fields)?,
-            (_, Some(fields)) => {
-                self.visitor.begin(code);
-                self.fields(fields)?;
-                self.visitor.end(&self.key);
-                self.key.expires = false;
+            (_, Some(fields)) => self.value(code, |it| it.fields(fields))?,
+            (ARRAY, None) if !self.is_valkey => self.value(code, Self::sparse_array)?,
+            (COMPACT_HASH, None) if !self.is_valkey => self.value(code, Self::compact_hash)?,
+            (TEMPLATE, None) if !self.is_valkey => {
+                let (id, count) = (self.length()?, self.length()?);
+                (0..count).try_for_each(|_| self.name())?;
+                self.templates.insert(id, count);
             }
             (_, None) => {
                 self.unknown = Some(if code < OPCODE_MIN {
@@ -142,6 +160,37 @@ impl<R: BufRead, V: Visitor> Reader<R, V> {
             }
         }
         Some(true)
+    }
+
+    /// Shows the visitor a key, whose name and value `read` consumes.
+    fn value(&mut self, code: u8, read: impl FnOnce(&mut Self) -> Option<()>) -> Option<()> {
+        self.visitor.begin(code);
+        read(self)?;
+        self.visitor.end(&self.key);
+        self.key.expires = false;
+        Some(())
+    }
+
+    /// The number of elements, an optional cursor, and the index, kind and value of each element.
+    fn sparse_array(&mut self) -> Option<()> {
+        self.name()?;
+        let count = self.length()?;
+        if self.length()? != 0 {
+            self.length()?;
+        }
+        (0..count).try_for_each(|_| match self.length().and_then(|_| self.length())? {
+            0 | 3 => self.text(),
+            1 | 2 => self.bytes(8),
+            _ => None,
+        })
+    }
+
+    /// The number of its template, and a value for each field of that.
+    fn compact_hash(&mut self) -> Option<()> {
+        self.name()?;
+        let id = self.length()?;
+        let count = *self.templates.get(&id)?;
+        (0..count).try_for_each(|_| self.text())
     }
 
     fn array<const N: usize>(&mut self) -> Option<[u8; N]> {
@@ -339,6 +388,50 @@ mod tests {
         assert!(keys(&b"*1\r\n$4\r\nPING\r\n"[..], ()).is_err());
     }
 
+    /// The type, name and database of each key.
+    #[derive(Debug, Default)]
+    struct Typed(u8, Vec<String>);
+
+    impl Visitor for Typed {
+        fn begin(&mut self, code: u8) {
+            self.0 = code;
+        }
+
+        fn end(&mut self, key: &Key) {
+            let ttl = if key.expires { " expires" } else { "" };
+            self.1.push(format!(
+                "{} {} {}{ttl}",
+                self.0,
+                key.name.escape_ascii(),
+                key.database
+            ));
+        }
+    }
+
+    #[test]
+    fn every_key_is_found_in_files_that_current_servers_wrote() {
+        for (file, expected) in [
+            (
+                &include_bytes!("fixtures/redis-8.12.rdb")[..],
+                "0 blessed 0 expires, 0 last 3, 28 array 0, 28 cursor 0, 30 compact-small 0, 32 compact-large 0, 33 bitmap 0, \
+                 34 set-small 0, 35 set-large 0",
+            ),
+            (
+                include_bytes!("fixtures/valkey-9.2.rdb"),
+                "0 last 3, 22 hash 0, 23 paths 0",
+            ),
+        ] {
+            let mut found = keys(file, Typed::default()).unwrap().1;
+            found.sort();
+            assert_eq!(found.join(", "), expected);
+            assert_eq!(other_database(file), Some(3));
+            // The checksum follows the last entry.
+            for end in 9..file.len() - 8 {
+                assert_eq!(keys(&file[..end], ()), Err(TRUNCATED.to_owned()), "{end}");
+            }
+        }
+    }
+
     #[test]
     fn an_unknown_type_is_reported_with_its_key() {
         for header in [b"REDIS0012", b"VALKEY080"] {
@@ -357,6 +450,6 @@ mod tests {
         let seen = keys(file(b"VALKEY080").as_slice(), Seen::default());
         assert_eq!(seen.unwrap().0.last().unwrap(), "k 3 false");
         let why = keys(file(b"REDIS0013").as_slice(), ()).unwrap_err();
-        assert_eq!(why, "it has the unsupported RDB opcode 243");
+        assert_eq!(why, TRUNCATED);
     }
 }

@@ -214,7 +214,7 @@ fn a_missing_or_damaged_backup_is_an_error() {
     for (index, byte, text) in [
         (value, b'V', "its checksum is wrong"),
         (key - 1, 0xbf, "truncated or corrupt"),
-        (key - 2, 99, "has the unsupported RDB type 99"),
+        (key - 2, 99, "its checksum is wrong"),
     ] {
         let mut file = intact.clone();
         file[index] = byte;
@@ -223,6 +223,29 @@ fn a_missing_or_damaged_backup_is_an_error() {
     }
     fs::write(bed.dump(&backup), &intact[..value]).unwrap();
     fails(Choice::Latest, "has the wrong size");
+}
+
+#[test]
+fn the_keys_before_an_unknown_type_are_counted_but_not_compared() {
+    let bed = Bed::new("");
+    let backup = bed.back_up();
+    let mut file = fs::read(bed.dump(&backup)).unwrap();
+    let last = file.windows(4).rposition(|it| it == b"key:").unwrap();
+    file[last - 2] = 99;
+    // A file without a checksum has zeros in its place.
+    file.last_chunk_mut::<8>().unwrap().fill(0);
+    fs::write(bed.dump(&backup), file).unwrap();
+    let mut request = survey(&bed);
+    request.backup = Some(Choice::Latest);
+    let mut session = Session::start(&Request::Survey(request.clone()));
+    assert_eq!(surveyed(&mut session).now.patterns[0].1.keys, 999);
+    let warning = session.warnings.concat();
+    assert!(
+        warning.contains("only 999 of about 1000 keys") && warning.contains("RDB type 99"),
+        "{warning}"
+    );
+    (request.backup, request.since) = (None, Some(Choice::Latest));
+    Session::start(&Request::Survey(request)).assert_fails("cannot compare backup");
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use pipeline_mover_api::session::{PROCEED, Request, Undo};
 
 use super::{boundary, plan, plan_in, request};
-use crate::bed::{Bed, mover::Archiver};
+use crate::bed::{Bed, mover::Archiver, process::until};
 
 /// Runs commands, and returns the request that undoes them.
 fn accident(bed: &Bed, archiver: &Archiver, commands: &str) -> Undo {
@@ -102,4 +102,32 @@ fn only_the_selected_database_is_repaired() {
         serde_json::json!(Request::undo(undo.clone(), databases))["undo"].is_object()
     };
     assert!(is_released(&[]) && !is_released(&[4]));
+}
+
+#[test]
+fn a_move_between_sorted_sets_stays_whole_and_an_expired_member_is_no_later_write() {
+    let bed = Bed::new("");
+    let archiver = bed.archive();
+    bed.master.run("ZADD due 1 job; SADD online a b");
+    let before = bed.master.contents();
+    // Only Redis 8.12 and later have these commands.
+    let commands = if bed.master.query::<()>("STTL absent MEMBERS 1 a").is_ok() {
+        "CONFIG SET bitmap-default-roaring yes; SETBIT seen 9 1; BITOP OR both seen; \
+         ZMOVE due running MIN; SPEXPIRE online 700 MEMBERS 1 a"
+    } else {
+        "RENAME due running; PEXPIRE online 700"
+    };
+    let mut undo = accident(&bed, &archiver, commands);
+    until("the member has expired", || {
+        bed.master.query::<u32>("SCARD online").unwrap() < 2
+    });
+    undo.patterns = vec!["running".to_owned()];
+    let warnings = plan(&undo).0.warnings.concat();
+    assert!(
+        warnings.contains("due (database 0), which is not selected"),
+        "{warnings}"
+    );
+    undo.patterns.clear();
+    plan(&undo).0.apply();
+    assert_eq!(bed.master.contents(), before);
 }
