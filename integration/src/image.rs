@@ -3,10 +3,14 @@
 //! Decides what is in them: packaged servers with the user, paths and entrypoint habits of the real images, a pause
 //! program, and the project's own binaries. Every archive lies in the cache under the hash of what it is made from.
 
-use std::{fs, iter, path::PathBuf};
+use std::{
+    fs, iter,
+    path::{Path, PathBuf},
+};
 
 use anyhow::{Context, Result};
 use sha2::{Digest, Sha256};
+use tempfile::TempDir;
 
 use crate::{
     build::{self, Programs, short},
@@ -132,6 +136,9 @@ const SHELL_PACKAGES: &[&str] = &[
     "util-linux",
 ];
 
+/// The libraries that a server can need if the user has compiled it.
+const SERVER_LIBRARIES: [&str; 4] = ["libatomic1", "libssl3t64", "libstdc++6", "libsystemd0"];
+
 /// The one library of the development build that conda-forge's servers do not load. It comes from the host, which links
 /// that build. Released programs are static.
 const MOVER_LIBRARY: &str = "usr/lib/x86_64-linux-gnu/libgcc_s.so.1";
@@ -145,9 +152,10 @@ const EXPORTER: &str = "docker.io/oliver006/redis_exporter:v1.86.0";
 const EXPORTER_SUITE: &str = "trixie";
 
 /// The default images of released operators, each with the current image that also has its name. Upgrade tests need them.
-const FORMER_DEFAULTS: [(&str, &str); 3] = [
+const FORMER_DEFAULTS: [(&str, &str); 4] = [
     ("docker.io/library/redis:7.2.16", servers::REDIS_7_2.image),
     ("docker.io/valkey/valkey:9.1.1", servers::VALKEY_9_1.image),
+    ("docker.io/valkey/valkey:9.1.4", servers::VALKEY_9_1.image),
     ("docker.io/oliver006/redis_exporter:v1.69.0", EXPORTER),
 ];
 
@@ -181,8 +189,10 @@ impl Archive {
 /// When packages cannot be fetched or unpacked.
 pub async fn ensure(programs: &Programs) -> Result<Vec<Archive>> {
     let mut archives = vec![pause(programs)?];
-    for server in &servers::ALL {
-        archives.push(data_server(server).await?);
+    let stand_in = servers::stand_in()?;
+    let is_kept = |server: &Server| stand_in.is_none_or(|it| it.image != server.image);
+    for server in servers::ALL.into_iter().filter(is_kept).chain(stand_in) {
+        archives.push(data_server(&server).await?);
     }
     archives.push(server_without_shell().await?);
     archives.push(exporter().await?);
@@ -193,7 +203,7 @@ pub async fn ensure(programs: &Programs) -> Result<Vec<Archive>> {
 pub(crate) async fn ensure_default(programs: &Programs) -> Result<Vec<Archive>> {
     Ok(vec![
         pause(programs)?,
-        data_server(&servers::REDIS_7_2).await?,
+        data_server(&servers::stand_in()?.unwrap_or(servers::REDIS_7_2)).await?,
     ])
 }
 
@@ -214,7 +224,7 @@ fn pause(programs: &Programs) -> Result<Archive> {
 }
 
 /// Installs the server's conda-forge package, if it has one, and reports what its image really contains.
-async fn overlay(server: &Server) -> Option<PathBuf> {
+async fn installed(server: &Server) -> Option<PathBuf> {
     let (package, image) = (server.conda?, server.image);
     let installed = build::conda(vec![package.to_owned()]).await;
     progress::say(&match &installed {
@@ -227,27 +237,52 @@ async fn overlay(server: &Server) -> Option<PathBuf> {
     installed.ok()
 }
 
-async fn data_server(server: &Server) -> Result<Archive> {
+/// Copies the user's programs into a folder that is laid out like a conda prefix, and returns it with their digest.
+fn staged(folder: &Path, names: &[String]) -> Result<(TempDir, String)> {
+    let (prefix, mut digest) = (TempDir::new()?, Sha256::new());
+    let programs = place::folder(prefix.path().join("bin"))?;
+    place::folder(prefix.path().join("lib"))?;
+    for name in names {
+        let (source, copy) = (folder.join(name), programs.join(name));
+        fs::copy(&source, &copy).with_context(|| format!("copying {}", source.display()))?;
+        digest.update(fs::read(copy)?);
+    }
+    Ok((prefix, short(&digest.finalize())))
+}
+
+/// Makes sure that the image of a server is in the cache.
+///
+/// # Errors
+/// When packages cannot be fetched or unpacked, or one of the server's programs is missing.
+pub async fn data_server(server: &Server) -> Result<Archive> {
     let family = server.family;
     let script = entrypoint(family);
-    let overlay = overlay(server).await;
-    let server_program = format!("{family}-server");
-    let conda = overlay.as_ref().and(server.conda);
+    let names = ["server", "cli", "benchmark"].map(|part| format!("{family}-{part}"));
+    let server_program = names[0].clone();
+    let own = server.folder.map(|it| staged(it, &names)).transpose()?;
     let mut packages = SHELL_PACKAGES.to_vec();
-    packages.extend(conda.is_none().then_some(server_program.as_str()));
+    // The programs that replace Debian's, and what identifies them.
+    let overlay = if let Some((prefix, digest)) = &own {
+        packages.extend(SERVER_LIBRARIES);
+        Some((prefix.path().to_owned(), digest.as_str()))
+    } else {
+        installed(server).await.zip(server.conda)
+    };
+    packages.extend(overlay.is_none().then_some(server_program.as_str()));
     let shell = SHELL.join(" ");
-    let added = conda.map_or_else(String::new, |package| format!("{package} {MOVER_LIBRARY}"));
+    let added = overlay.as_ref().map_or_else(String::new, |(_, origin)| {
+        format!("{origin} {MOVER_LIBRARY}")
+    });
     let parts = [server.suite, &added, &script, &shell];
     let archive = located(server.image, &parts.map(str::as_bytes))?;
     if archive.path.exists() {
         return Ok(archive);
     }
     progress::step(&format!("building image {}", server.image), async {
-        let names = ["server", "cli", "benchmark"].map(|part| format!("{family}-{part}"));
         let selection = Selection {
             suite: server.suite,
             packages: &packages,
-            overlay: overlay.as_deref(),
+            overlay: overlay.as_ref().map(|(prefix, _)| prefix.as_path()),
             programs: &SHELL
                 .iter()
                 .map(|&name| (name.to_owned(), format!("usr/bin/{name}")))
@@ -257,7 +292,7 @@ async fn data_server(server: &Server) -> Result<Archive> {
         let mut layer = pick::layer(&selection).await?;
         layer.merged_usr();
         layer.accounts(family);
-        if conda.is_some() {
+        if overlay.is_some() {
             let library = fs::read(format!("/{MOVER_LIBRARY}")).context(MOVER_LIBRARY)?;
             layer.file(MOVER_LIBRARY, 0o755, library);
         }

@@ -13,6 +13,7 @@ use integration::{
     demo,
     fault::Direction,
     image, place, progress,
+    servers::Server,
     verify::{self, capacity, clients, mixed, nemesis, simulator, switchovers, upstream},
 };
 
@@ -50,7 +51,11 @@ enum Verb {
     /// Removes what crashed clusters left behind.
     Sweep,
     /// Builds the project's own image and brings it onto every node.
-    Image,
+    Image {
+        /// Instead, build a server's image from the programs in this folder, and print its name.
+        #[arg(long, value_name = "FOLDER")]
+        server: Option<PathBuf>,
+    },
     /// Runs kubectl as the cluster's administrator.
     Kubectl {
         /// What kubectl is told.
@@ -259,10 +264,7 @@ async fn act(name: &str, verb: Verb) -> Result<ExitCode> {
                 progress::say(&format!("removed what was left of {name}"));
             }
         }
-        Verb::Image => {
-            let image = image::ensure_project().await?;
-            Cluster::open(name).await?.load_images(&[image]).await?;
-        }
+        Verb::Image { server } => Box::pin(load_image(name, server)).await?,
         Verb::Kubectl { arguments } => {
             let cluster = Cluster::open(name).await?;
             return pass(cluster.kubectl().args(arguments)).await;
@@ -333,6 +335,18 @@ async fn bring_up(name: &str, options: Up) -> Result<()> {
     let kubeconfig = cluster.kubeconfig();
     progress::say(&format!("export KUBECONFIG={}", kubeconfig.display()));
     Ok(())
+}
+
+async fn load_image(name: &str, server: Option<PathBuf>) -> Result<()> {
+    let image = match server {
+        Some(folder) => {
+            let image = image::data_server(&Server::in_folder(&folder)?).await?;
+            progress::print(&image.tag);
+            image
+        }
+        None => image::ensure_project().await?,
+    };
+    Cluster::open(name).await?.load_images(&[image]).await
 }
 
 async fn take_all_down() -> Result<()> {

@@ -1,10 +1,18 @@
 //! The Redis and Valkey releases that tests use, and the packages that provide them.
 
-use std::path::PathBuf;
+use std::{
+    env,
+    path::{self, Path, PathBuf},
+    process::Command,
+    sync::LazyLock,
+};
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, anyhow};
 
 use crate::{bootstrap, build, debian::stock::Stock, place};
+
+/// Names a folder with the programs of a server that replaces the default one.
+const STAND_IN: &str = "TESTBED_SERVER";
 
 /// One release series of Redis or Valkey.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -19,6 +27,8 @@ pub struct Server {
     pub(crate) suite: &'static str,
     /// Its conda-forge package, as `NAME=VERSION`.
     pub(crate) conda: Option<&'static str>,
+    /// The folder with its programs, if the user provides them.
+    pub(crate) folder: Option<&'static Path>,
 }
 
 /// Redis 7.0, the oldest supported server.
@@ -28,6 +38,7 @@ pub const REDIS_7_0: Server = Server {
     family: "redis",
     suite: "bookworm",
     conda: None,
+    folder: None,
 };
 
 /// Redis 7.2, the operator's default.
@@ -37,6 +48,7 @@ pub const REDIS_7_2: Server = Server {
     family: "redis",
     suite: "bookworm",
     conda: Some(bootstrap::DEFAULT_SERVER),
+    folder: None,
 };
 
 /// Redis 8.0.
@@ -46,6 +58,7 @@ pub const REDIS_8_0: Server = Server {
     family: "redis",
     suite: "trixie",
     conda: None,
+    folder: None,
 };
 
 /// Redis 8.8.
@@ -55,6 +68,7 @@ pub const REDIS_8_8: Server = Server {
     family: "redis",
     suite: "trixie",
     conda: Some("redis-server=8.8.0"),
+    folder: None,
 };
 
 /// Valkey 8.1.
@@ -64,15 +78,17 @@ pub const VALKEY_8_1: Server = Server {
     family: "valkey",
     suite: "trixie",
     conda: None,
+    folder: None,
 };
 
 /// Valkey 9.1.
 pub const VALKEY_9_1: Server = Server {
     name: "valkey-9.1",
-    image: "docker.io/valkey/valkey:9.1.4",
+    image: "docker.io/valkey/valkey:9.1.5",
     family: "valkey",
     suite: "trixie",
     conda: Some("valkey-server=9.1.0"),
+    folder: None,
 };
 
 /// Every server that has an image on the testbed's nodes.
@@ -80,7 +96,59 @@ pub const ALL: [Server; 6] = [
     REDIS_7_0, REDIS_7_2, REDIS_8_0, REDIS_8_8, VALKEY_8_1, VALKEY_9_1,
 ];
 
+/// The server in the folder that `TESTBED_SERVER` names, if that is set.
+///
+/// # Errors
+/// When that folder has no server that runs.
+pub fn stand_in() -> Result<Option<Server>> {
+    static FOUND: LazyLock<Result<Option<Server>>> = LazyLock::new(|| {
+        let folder = env::var_os(STAND_IN).filter(|it| !it.is_empty());
+        folder.map(|it| Server::in_folder(it.as_ref())).transpose()
+    });
+    let found = FOUND.as_ref().copied();
+    found.map_err(|error| anyhow!("{STAND_IN}: {error:#}"))
+}
+
+/// The image of groups whose spec names none. Starting the cluster has reported an invalid [`stand_in`].
+#[must_use]
+pub fn default_image() -> &'static str {
+    stand_in().ok().flatten().unwrap_or(REDIS_7_2).image
+}
+
 impl Server {
+    /// The server whose programs are in `folder`. Its image has the name of the official one for its release.
+    ///
+    /// # Errors
+    /// When the folder has no server, or that does not report its version.
+    pub fn in_folder(folder: &Path) -> Result<Self> {
+        let folder = path::absolute(folder)?;
+        let program = |family: &str| folder.join(format!("{family}-server"));
+        // Valkey also installs links with the names of Redis.
+        let mut families = [("valkey", "valkey"), ("redis", "library")].into_iter();
+        let (family, owner) = families
+            .find(|(family, _)| program(family).is_file())
+            .with_context(|| {
+                format!(
+                    "{} has neither redis-server nor valkey-server",
+                    folder.display()
+                )
+            })?;
+        let output = Command::new(program(family)).arg("--version").output();
+        let output = output.with_context(|| format!("starting {family}-server"))?;
+        let text = String::from_utf8_lossy(&output.stdout);
+        let version = text.split(' ').find_map(|word| word.strip_prefix("v="));
+        let version =
+            version.with_context(|| format!("{family}-server reports no version: {text}"))?;
+        Ok(Self {
+            name: format!("{family}-{version}").leak(),
+            image: format!("docker.io/{owner}/{family}:{version}").leak(),
+            family,
+            suite: "trixie",
+            conda: None,
+            folder: Some(Box::leak(folder.into_boxed_path())),
+        })
+    }
+
     /// Looks a server up by name.
     ///
     /// # Errors
@@ -98,6 +166,9 @@ impl Server {
     /// When the package cannot be fetched.
     pub async fn program(self, kind: &str) -> Result<PathBuf> {
         let program = format!("{}-{kind}", self.family);
+        if let Some(folder) = self.folder {
+            return Ok(folder.join(program));
+        }
         let folder = match self.conda {
             Some(package) => build::conda(vec![package.to_owned()]).await?.join("bin"),
             None if self == REDIS_7_0 => {

@@ -14,6 +14,7 @@ use super::Cluster;
 use crate::{
     place, process,
     scene::{eventually, patiently},
+    servers,
 };
 
 /// The operator's Deployment and its namespace, as `example/operator.yaml` has them.
@@ -45,6 +46,10 @@ pub async fn install(cluster: &Cluster) -> Result<()> {
     let file = manifest(place::workspace())?;
     let kubectl = async |words: &[&str]| run(cluster, words).await;
     kubectl(&["apply", "--server-side", "--force-conflicts", "-f", &file]).await?;
+    // Applying the manifest leaves the variable of an earlier run in place.
+    let image = servers::stand_in()?.map_or_else(|| "-".to_owned(), |it| format!("={}", it.image));
+    let variable = format!("REDIS_IMAGE{image}");
+    kubectl(&["set", "env", &deployment, "-n", namespace, &variable]).await?;
     kubectl(&["rollout", "restart", &deployment, "-n", namespace]).await?;
     let status = ["rollout", "status", &deployment, "-n", namespace];
     kubectl(&[&status[..], &["--timeout=5m"]].concat()).await

@@ -30,7 +30,7 @@ use self::{
     schedule::{SERVERS, Schedule, Step},
     workload::Workload,
 };
-use crate::{image, place, progress};
+use crate::{image, place, progress, servers::stand_in};
 
 /// Which seeds run.
 #[derive(Debug, Clone, Args)]
@@ -68,9 +68,15 @@ fn parse_seeds(text: &str) -> Result<Range<u32>> {
 /// # Errors
 /// Without root, or when a program is missing.
 pub async fn run(plan: &Plan) -> Result<bool> {
+    let stand_in = stand_in()?;
+    let draw = |seed| {
+        let mut schedule = Schedule::draw(seed);
+        schedule.server = stand_in.unwrap_or(schedule.server);
+        schedule
+    };
     if plan.dry_run {
         for seed in plan.seeds.clone() {
-            progress::print(&format!("{:#}", Schedule::draw(seed)));
+            progress::print(&format!("{:#}", draw(seed)));
         }
         return Ok(true);
     }
@@ -84,7 +90,7 @@ pub async fn run(plan: &Plan) -> Result<bool> {
     let take = |seed: u32| (seed < plan.seeds.end).then(|| seed + 1);
     let work = |site: Site| {
         while let Ok(seed) = next.fetch_update(Ordering::SeqCst, Ordering::SeqCst, take) {
-            let has_passed = run_seed(plan, &Schedule::draw(seed), &programs, &site);
+            let has_passed = run_seed(plan, &draw(seed), &programs, &site);
             passed.fetch_add(has_passed.into(), Ordering::SeqCst);
         }
     };
@@ -115,7 +121,7 @@ async fn programs(plan: &Plan) -> Result<Programs> {
         ensure!(program.is_file(), "{} is missing", program.display());
     }
     let mut servers = Vec::new();
-    for server in SERVERS {
+    for server in stand_in()?.map_or_else(|| SERVERS.to_vec(), |it| vec![it]) {
         servers.push((server, server.program("server").await?));
     }
     Ok(Programs {

@@ -15,7 +15,7 @@ use integration::{
     cluster::{Cluster, Profile, Settings, diary, operator},
     place, process, progress,
     scene::{Scene, patiently},
-    servers::{REDIS_7_0, REDIS_7_2, REDIS_8_0, VALKEY_8_1},
+    servers::{REDIS_7_0, REDIS_7_2, REDIS_8_0, VALKEY_8_1, stand_in},
 };
 use k8s_openapi::api::{
     coordination::v1::Lease,
@@ -86,7 +86,17 @@ static PLACES: LazyLock<Arc<RwLock<()>>> = LazyLock::new(Arc::default);
 /// The servers that a story is told with: the one that is called `usual`, or all in the long form.
 pub(crate) fn servers(usual: &str) -> impl Iterator<Item = (&'static str, &'static str)> {
     let is_told = move |(name, _): &(&str, &str)| is_long() || *name == usual;
-    IMAGES.into_iter().filter(is_told)
+    // `TESTBED_SERVER` replaces the usual one.
+    let stand_in = stand_in().ok().flatten();
+    let told = IMAGES.into_iter().filter(is_told);
+    told.map(move |(name, image)| {
+        (
+            name,
+            stand_in
+                .filter(|_| name == usual)
+                .map_or(image, |it| it.image),
+        )
+    })
 }
 
 /// Tells a story with the server that is called `usual`; in the long form with every one, side by side.

@@ -26,6 +26,13 @@ pub(super) fn small(shards: usize) -> Value {
 
 pub(super) fn manifest(name: &str, spec: &Value) -> Value {
     let metadata = integration::scene::without_defaults(name);
+    let mut spec = spec.clone();
+    // The operator has no setting for the default image of shards.
+    if let Ok(Some(server)) = integration::servers::stand_in()
+        && spec["template"]["pipeline"]["image"].is_null()
+    {
+        spec["template"]["pipeline"]["image"] = server.image.into();
+    }
     json!({ "apiVersion": "kubernetes.lol/v1", "kind": "ShardedPipeline", "metadata": metadata, "spec": spec })
 }
 

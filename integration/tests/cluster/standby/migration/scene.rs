@@ -5,6 +5,7 @@ use std::{collections::HashSet, fs, time::Duration};
 use anyhow::{Context, Result, ensure};
 use integration::{
     build, image, place,
+    servers::{self, REDIS_7_2},
     verify::clients::{self, Client, Write, longest},
 };
 use tempfile::TempDir;
@@ -102,7 +103,8 @@ impl<'a> Move<'a> {
     pub(super) async fn begin(bed: &'a Bed, namespace: &str, manifests: &str) -> Result<Self> {
         let group = Group::of(bed, bed.scene(namespace).await?);
         if !manifests.is_empty() {
-            group.scene.apply(manifests).await?;
+            let manifests = manifests.replace(REDIS_7_2.image, servers::default_image());
+            group.scene.apply(&manifests).await?;
         }
         Ok(Self {
             group,
