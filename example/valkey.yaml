@@ -5,4 +5,4 @@ metadata:
   name: vale
 spec:
   pipeline:
-    image: docker.io/valkey/valkey:9.1.4
+    image: docker.io/valkey/valkey:9.1.5

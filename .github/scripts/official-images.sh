@@ -21,8 +21,8 @@ END
   kubectl delete pipeline "$name" --timeout=5m
 }
 
-fail_over valkey '{ image: "docker.io/valkey/valkey:9.1.4" }' SET greeting hello
-fail_over valkey-alpine '{ image: "docker.io/valkey/valkey:9.1.4-alpine" }' SET greeting hello
+fail_over valkey '{ image: "docker.io/valkey/valkey:9.1.5" }' SET greeting hello
+fail_over valkey-alpine '{ image: "docker.io/valkey/valkey:9.1.5-alpine" }' SET greeting hello
 fail_over redis-alpine '{ image: "docker.io/library/redis:7.2.17-alpine" }' SET greeting hello
 fail_over redis-modules '{ image: "docker.io/library/redis:8.8.3", modules: { bundled: true } }' JSON.SET greeting . '"hello"'
 

@@ -5,7 +5,7 @@
 /// The data server of new groups. A patch release, because `IfNotPresent` never refreshes a tag.
 pub const REDIS: &str = "docker.io/library/redis:7.2.17";
 /// The data server of new sharded Pipelines, which need atomic slot migration.
-pub const SHARDED: &str = "docker.io/valkey/valkey:9.1.4";
+pub const SHARDED: &str = "docker.io/valkey/valkey:9.1.5";
 
 /// The data server of groups whose StatefulSet does not record a default image.
 pub const FORMER_REDIS: &str = "docker.io/library/redis:7.0";
@@ -45,8 +45,8 @@ const END_OF_LIFE: [(u32, u32); 2] = [(7, 0), (8, 0)];
 const VALKEY_PIPELINE_FIXES: [((u32, u32), u32); 2] = [((9, 0), 6), ((9, 1), 2)];
 
 /// The newest release series that the tests run.
-const TESTED_REDIS: (u32, u32) = (8, 8);
-const TESTED_VALKEY: (u32, u32) = (9, 1);
+const TESTED_REDIS: (u32, u32) = (8, 12);
+const TESTED_VALKEY: (u32, u32) = (9, 2);
 
 /// The tag of an image, without its digest.
 #[must_use]
@@ -191,8 +191,8 @@ mod tests {
             ("valkey/valkey:9.1.1", None, "pipelining client"),
             ("valkey/valkey:9.1", Some("9.1.0"), "pipelining client"),
             ("valkey/valkey@sha256:00", Some("9.0.5"), "Valkey 9.0.5 ("),
-            ("redis:8.10.1", None, "Redis 8.10 (redis:8.10.1) is newer"),
-            ("valkey/valkey@sha256:00", Some("9.2.0"), "newer than 9.1"),
+            ("redis:8.14.1", None, "Redis 8.14 (redis:8.14.1) is newer"),
+            ("valkey/valkey@sha256:00", Some("9.3.0"), "newer than 9.2"),
         ] {
             let warning = support_warning(image, version).unwrap();
             assert!(warning.contains(words), "{warning}");
@@ -207,6 +207,8 @@ mod tests {
             ("redis:7.2", "7.2.99"),
             ("valkey/valkey:7.2.4", "7.2.4"),
             ("redis:8.8", "8.8.0"),
+            ("redis:8.12", "8.12.2"),
+            ("valkey/valkey:9.2.2", "9.2.2"),
             ("team/cache:10.0.0", "8.2.1"),
         ] {
             assert_eq!(support_warning(image, Some(version)), None, "{image}");
