@@ -411,13 +411,15 @@ impl<'a> GroupView<'a> {
     }
 
     /// The class that holds now. For the default, who is to be scaled away counts until it may leave: it may have more than those
-    /// who stay.
+    /// who stay. A group of one pod is fenced while its Duke has a second copy to promote.
     #[must_use]
     pub fn durability(&self) -> Durability {
-        if self.desired.master.has_default_durability {
-            default_durability(self.holders_end())
-        } else {
+        if !self.desired.master.has_default_durability {
             self.desired.master.durability
+        } else if self.has_borrowed_copy() {
+            Durability::Bounded
+        } else {
+            default_durability(self.holders_end())
         }
     }
 

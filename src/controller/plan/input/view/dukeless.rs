@@ -1,13 +1,25 @@
 //! Who is master in a group that has one server and no Duke: the server's own word counts, in the recorded epoch. Pure.
 
 use super::{AgreedMaster, GroupView, pod_of, positive};
-use crate::{redis_client::node::Role, render::one_pod::Stage};
+use crate::{controller::observe::DataPod, redis_client::node::Role, render::one_pod::Stage};
 
 impl GroupView<'_> {
     /// Whether no second server exists or can start.
     pub(in crate::controller::plan) fn has_one_server(&self) -> bool {
         let mut pods = self.observed.data.iter();
         self.live_data() <= Some(1) && pods.all(|pod| pod.ordinal == 0)
+    }
+
+    /// Whether a group of one pod has borrowed a pod that has been in sync. Before that, nothing can replace the master.
+    pub(super) fn has_borrowed_copy(&self) -> bool {
+        let (desired, status) = (self.desired, &self.observed.status);
+        let has_synced = |pod: &DataPod| {
+            self.says_in_sync(pod) || status.data_nodes.iter().any(|it| it.uid == pod.facts.uid)
+        };
+        let mut borrowed = self.observed.data.iter().filter(|pod| pod.ordinal > 0);
+        let last = status.last_master.as_ref();
+        let was_master = last.is_some_and(|it| desired.names.ordinal(&it.pod) > Some(0));
+        desired.pods.one_pod.is_some() && (was_master || borrowed.any(has_synced))
     }
 
     /// Whether Services lead Sentinel clients to the agent.
