@@ -384,7 +384,7 @@ impl Decided<'_> {
         let renewals = renewal::steps(now, &writes.changes, &mut state.objects);
         let mut steps = master::redirect::steps(now);
         steps.extend(writes.changes.slices);
-        steps.extend(one_pod::delay_stop(now));
+        steps.extend(one_pod::guide_termination(now, &mut state.pods));
         steps.extend(shard::start::label(now, &mut state.master));
         steps.extend(update.marks);
         steps.extend(writes.changes.others.into_iter().chain(writes.surplus));

@@ -3,8 +3,13 @@
 //! The operator permits that with a file, and only while no second server can exist. Before it adds one, it withdraws the permission
 //! and waits until `/one-pod` confirms that. The kubelet does not update the files of a terminating pod, so a stopping agent
 //! confirms the withdrawal by itself.
+//!
+//! Either pod of such a group may be master without a replica when it is deleted. Its agent then waits for one, whatever the file
+//! contains.
 
+use std::convert::Infallible;
 use std::fs;
+use std::future::pending;
 use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -13,19 +18,21 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use serde_json::Value;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, sleep_until};
 use tracing::{info, warn};
 
 use self::discovery::Discovery;
+use self::service::Service;
 use crate::dukes::Dukes;
 use crate::lineage::Lineage;
 use crate::link::kept::KeptLink;
 use crate::monitor::Monitor;
-use crate::readiness::{Contact, Knowledge, Replication, Role};
-use crate::settings::Settings;
+use crate::readiness::{Knowledge, Replication, Role};
+use crate::settings::{Environment, Settings};
 use crate::status::Status;
 
 mod discovery;
+mod service;
 mod session;
 
 /// The file's name, in the directory of `--followers`.
@@ -83,9 +90,7 @@ impl Permission {
 /// The agent's life cycle. It only moves forward, and may skip a phase.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 enum Phase {
-    NeverGranted,
-    /// The agent has or had the permission. The group may still be waiting for its replica after a withdrawal.
-    Granted,
+    Running,
     /// The pod is stopping, so the agent starts no further server.
     Stopping,
     /// The stopping server has a replica. Dukes manage the group, whatever the file contains.
@@ -99,17 +104,29 @@ pub(crate) struct OnePod {
     dukes: Dukes,
     /// Whether the server that is starting is to be promoted.
     is_due: AtomicBool,
+    /// Whether the operator adds a replica when this pod is deleted.
+    borrows: AtomicBool,
+    /// Whether the data directory is deleted with the pod, and the group is not known to be deleted too.
+    risks_data: AtomicBool,
+    service: Service,
     phase: Mutex<Phase>,
 }
 
 impl OnePod {
-    pub(crate) fn new(settings: &Settings, dukes: Dukes) -> Option<Self> {
+    pub(crate) fn new(
+        settings: &Settings,
+        environment: &Environment,
+        dukes: Dukes,
+    ) -> Option<Self> {
         Some(Self {
             file: settings.followers.as_ref()?.with_file_name(FILE),
             settings: settings.clone(),
             dukes,
             is_due: AtomicBool::new(false),
-            phase: Mutex::new(Phase::NeverGranted),
+            borrows: AtomicBool::new(environment.is_one_pod),
+            risks_data: AtomicBool::new(environment.is_ephemeral),
+            service: Service::new(settings.dukes.clone(), environment.control_host.clone()),
+            phase: Mutex::new(Phase::Running),
         })
     }
 
@@ -142,30 +159,49 @@ impl OnePod {
         self.is_due.store(is_due, Ordering::Relaxed);
     }
 
-    /// Keeps a stopping master serving until it has a replica, for as long as the operator reports that it is adding one.
-    pub(crate) async fn await_replica(&self, monitor: &Monitor, status: &Status) {
+    /// Keeps a stopping master serving until it has a replica, while one can still come. Returns whether one has come.
+    pub(crate) async fn await_replica(&self, monitor: &Monitor, status: &Status) -> bool {
         self.is_due.store(false, Ordering::Relaxed);
-        if self.advance(Phase::Stopping) == Phase::Granted {
+        let is_first = self.advance(Phase::Stopping) == Phase::Running;
+        if is_first && self.borrows.load(Ordering::Relaxed) {
             status.delay_stop(FIRST_DELAY);
         }
-        while status.stops_at() > Some(Instant::now()) {
-            match monitor.look(REPLICA_POLL, PERIOD).await.role() {
-                _ if monitor.knowledge().contact == Contact::Absent => return,
-                Some(Role::Master { replicas: 0 }) | None => sleep(REPLICA_POLL).await,
-                Some(Role::Replica(Replication::Nobody)) => return,
-                Some(Role::Master { .. } | Role::Replica(_)) => {
-                    self.advance(Phase::Replicated);
-                    self.dukes.set_absent(false);
-                    return;
-                }
-            }
+        let has_replica = tokio::select! {
+            biased;
+            () = self.lose_hope(status) => false,
+            has_replica = find_replica(monitor) => has_replica,
+        };
+        if has_replica {
+            self.advance(Phase::Replicated);
+            self.dukes.set_absent(false);
+        }
+        has_replica
+    }
+
+    /// Ends when the operator no longer reports that it is adding a replica. A pod that would take the data with it also waits for a
+    /// slow or absent operator, unless the whole group is deleted.
+    async fn lose_hope(&self, status: &Status) {
+        if self.risks_data.load(Ordering::Relaxed) && self.borrows.load(Ordering::Relaxed) {
+            self.service.await_removal().await;
+            self.risks_data.store(false, Ordering::Relaxed);
+        }
+        while let Some(end) = status.stops_at().filter(|it| *it > Instant::now()) {
+            sleep_until(end).await;
         }
     }
 
     pub(crate) async fn run(&self, monitor: &Monitor, status: &Status) -> ! {
+        let follow_service = async {
+            if self.risks_data.load(Ordering::Relaxed) && self.borrows.load(Ordering::Relaxed) {
+                let runs = || *self.phase() == Phase::Running;
+                self.service.follow(runs).await;
+            }
+            pending::<Infallible>().await
+        };
         tokio::select! {
             never = self.promote(monitor) => never,
             never = self.follow_file(status) => never,
+            never = follow_service => match never {},
         }
     }
 
@@ -217,16 +253,16 @@ impl OnePod {
     ) -> io::Result<Option<&'static str>> {
         let permission = self.read()?;
         let phase = *self.phase();
-        let may_promote = |it: &Permission| it.is_granted && phase < Phase::Stopping;
-        let stage = permission
-            .as_ref()
-            .map(|it| if may_promote(it) { OFFERED } else { WITHDRAWN });
+        let stage = match &permission {
+            Some(it) if it.is_granted && phase == Phase::Running => Some(OFFERED),
+            None if phase == Phase::Running => None,
+            // A pod that stops before its first file has arrived never gets one.
+            Some(_) | None => Some(WITHDRAWN),
+        };
         let has_replica = phase == Phase::Replicated;
         let granted = permission.filter(|it| it.is_granted && !has_replica);
         self.dukes.set_absent(granted.is_some());
-        if granted.is_some() {
-            self.advance(Phase::Granted);
-        }
+        self.borrows.fetch_or(granted.is_some(), Ordering::Relaxed);
         match (granted, discovery.as_ref()) {
             (Some(permission), Some(running)) => running.update(permission),
             (Some(permission), None) => {
@@ -253,6 +289,17 @@ impl OnePod {
     fn port(&self) -> io::Result<u16> {
         let (_, port) = self.settings.dukes.rsplit_once(':').unwrap_or_default();
         port.parse().map_err(io::Error::other)
+    }
+}
+
+/// Waits while the server is a master without a replica. Returns whether it replicates to or from another server then.
+async fn find_replica(monitor: &Monitor) -> bool {
+    loop {
+        match monitor.look(REPLICA_POLL, PERIOD).await.role() {
+            Some(Role::Master { replicas: 0 }) => sleep(REPLICA_POLL).await,
+            Some(Role::Replica(Replication::Nobody)) | None => return false,
+            Some(Role::Master { .. } | Role::Replica(_)) => return true,
+        }
     }
 }
 

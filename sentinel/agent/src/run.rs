@@ -216,11 +216,12 @@ fn start_gate(
 
 fn start_one_pod(
     settings: &Settings,
+    environment: &Environment,
     dukes: &Dukes,
     monitor: &Arc<Monitor>,
     status: &Arc<Status>,
 ) -> Option<Arc<OnePod>> {
-    let one_pod = Arc::new(OnePod::new(settings, dukes.clone())?);
+    let one_pod = Arc::new(OnePod::new(settings, environment, dukes.clone())?);
     let (running, monitor, status) = (
         Arc::clone(&one_pod),
         Arc::clone(monitor),
@@ -260,7 +261,7 @@ impl Agent {
         tokio::spawn(Users::new(&settings).run());
         let passwords = Arc::new(Passwords::new(users.clone()));
         let lineage = Keeper::new(&settings).map(Arc::new);
-        let service = environment.master_service;
+        let service = environment.master_service.clone();
         let gate = start_gate(&settings, service.clone(), &dukes, &monitor, &metrics);
         let relay = Relay::new(&settings, service, dukes.clone(), &supervisor, &metrics);
         let relay = relay.map(|it| Arc::new(it.in_cluster_mode(is_shard)));
@@ -300,7 +301,7 @@ impl Agent {
         Ok(Self {
             link: link(),
             persistence: lineage.clone().map(persistence),
-            one_pod: start_one_pod(&settings, &dukes, &monitor, &status),
+            one_pod: start_one_pod(&settings, &environment, &dukes, &monitor, &status),
             shard: environment.shard.map(shard),
             settings,
             supervisor,
@@ -482,10 +483,7 @@ impl Agent {
     async fn prepare_to_stop(&self) -> bool {
         let mut handover = Handover::new(&self.monitor, &self.dukes, self.settings.grace_period);
         let deadline = handover.deadline();
-        if let Some(one_pod) = &self.one_pod {
-            let replica = one_pod.await_replica(&self.monitor, &self.status);
-            drop(timeout_at(deadline, replica).await);
-        }
+        self.await_replica(deadline).await;
         if let Some(relay) = &self.relay {
             relay.linger(deadline);
         }
@@ -547,8 +545,28 @@ impl Agent {
         drop(timeout(PROMOTION_PATIENCE, promoted).await);
     }
 
-    /// Hands the role over if the server is master, and waits until its clients are passed on.
+    /// In a group of one pod, waits for the replica that the operator adds. Returns whether the server has one.
+    async fn await_replica(&self, deadline: Instant) -> bool {
+        let Some(one_pod) = &self.one_pod else {
+            return false;
+        };
+        let replica = one_pod.await_replica(&self.monitor, &self.status);
+        timeout_at(deadline, replica).await.unwrap_or(false)
+    }
+
+    /// Hands the role over if the server is master. If its replica leaves first, it tries again with the next one.
     async fn make_way(&self, handover: &mut Handover<'_>) -> Outcome {
+        loop {
+            let outcome = self.try_handover(handover).await;
+            let lacks_successor = matches!(outcome, Outcome::Alone | Outcome::Futile);
+            if !(lacks_successor && self.await_replica(handover.deadline()).await) {
+                return outcome;
+            }
+        }
+    }
+
+    /// Requests a switchover if the server is master, and waits until its clients are passed on.
+    async fn try_handover(&self, handover: &mut Handover<'_>) -> Outcome {
         if self.dukes.are_absent() {
             return Outcome::Alone;
         }

@@ -176,9 +176,11 @@ Options:
   -v, --version           Print the version
 
 Environment:
+  DUKE_AGENT_CONTROL_HOST=HOST:PORT    A name that always resolves, to tell a deleted group from a DNS outage
   DUKE_AGENT_EPHEMERAL=true            Skip the final snapshot, and delete an outdated one, if another master has the data
   DUKE_AGENT_FORWARDER=SOCKET          Unix socket on which `idle` listens, and to which the agent connects
   DUKE_AGENT_MASTER_SERVICE=HOST:PORT  After a switchover, forward clients while this address still routes here
+  DUKE_AGENT_ONE_POD=true              Before a master without a replica stops, wait for the operator to add one
   DUKE_AGENT_SHARD_ID=HEX              Run a server of this shard in Cluster mode; 40 hexadecimal digits
   DUKE_AGENT_SLOTS=FILE                File with the shard's slots, such as 0-5460,6000; required for a shard
   DUKE_AGENT_PLACEHOLDER=FILE          File with the IP:PORT to replicate from while the shard has no master

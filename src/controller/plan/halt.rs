@@ -7,7 +7,7 @@ use super::{
     maintenance,
     master::{self, data_loss, membership, roles, seeding, shard, switchover},
     objects::{self, external},
-    pods::disruption,
+    pods::{disruption, one_pod},
     status::{self, figures::Figures},
     step::{LATER, SOON, Step, answer::OrderAnswer},
     update::selection,
@@ -115,6 +115,7 @@ fn serve(
     if !seeding::is_needed(now) {
         steps.extend(master::lists(now));
     }
+    steps.extend(one_pod::guide_termination(now, &mut state.pods));
     steps.extend(renewals);
     steps
 }

@@ -5,8 +5,12 @@ use std::{env, io};
 
 #[derive(Debug)]
 pub(crate) struct Environment {
+    /// A `HOST:PORT` that resolves whenever DNS works.
+    pub(crate) control_host: Option<String>,
     /// Whether the data directory is deleted with the pod.
     pub(crate) is_ephemeral: bool,
+    /// Whether the group has one pod, and borrows a replica when its master has to stop.
+    pub(crate) is_one_pod: bool,
     /// `HOST:PORT` of the Service that routes clients to the master.
     pub(crate) master_service: Option<String>,
     /// Set if the server runs in Cluster mode.
@@ -28,7 +32,9 @@ impl Environment {
         let shard = env::var_os("DUKE_AGENT_SHARD_ID");
         let shard = shard.map(|id| ShardVariables::read(&id.to_string_lossy()));
         Ok(Self {
+            control_host: env::var("DUKE_AGENT_CONTROL_HOST").ok(),
             is_ephemeral: env::var("DUKE_AGENT_EPHEMERAL").is_ok_and(|value| value == "true"),
+            is_one_pod: env::var("DUKE_AGENT_ONE_POD").is_ok_and(|value| value == "true"),
             master_service: env::var("DUKE_AGENT_MASTER_SERVICE").ok(),
             shard: shard.transpose()?,
         })

@@ -2,6 +2,8 @@
 
 use std::fs;
 use std::net::TcpStream;
+use std::thread::sleep;
+use std::time::Duration;
 
 use duke_resp::Frame;
 use duke_testkit::address::free_port;
@@ -168,6 +170,38 @@ fn a_stopping_server_serves_while_the_operator_adds_a_replica() {
     });
     assert!(subscriber.closed().unwrap());
     agent.logs("asked the Dukes for a switchover");
+    agent.signal("TERM");
+    agent.ends_with(0);
+}
+
+/// The borrowed pod and the first pod's successor have no file, and the operator may be scaling their replica away.
+#[test]
+fn a_stopping_master_without_a_volume_outwaits_the_operator_and_a_lost_replica() {
+    let pod = Pod {
+        variables: &["DUKE_AGENT_EPHEMERAL=true", "DUKE_AGENT_ONE_POD=true"],
+        ..pod("one-pod-stop-borrowed")
+    };
+    let mut agent = pod.start();
+    agent.becomes(200, "master");
+    fill(&agent, 100);
+    agent.signal("TERM");
+    confirms(&agent, "Withdrawn");
+    // A pod with a volume waits five seconds for the operator.
+    sleep(Duration::from_secs(6));
+    let follows = format!("replicaof 127.0.0.1 {}\n", pod.port);
+    for (lost, name) in ["one-pod-lost-first", "one-pod-lost-next"]
+        .iter()
+        .enumerate()
+    {
+        wait_for("the handover to give up", || {
+            agent.log().matches("Futile").count() == lost
+        });
+        let replica = Process::server(name, free_port(), &follows);
+        wait_for("the replica's copy", || {
+            replica.ask(&["DBSIZE"]) == Some(Frame::Integer(100))
+        });
+        agent.logs("asked the Dukes for a switchover");
+    }
     agent.signal("TERM");
     agent.ends_with(0);
 }

@@ -6,7 +6,7 @@ use duke_core::settings::HOSTNAMES;
 
 use crate::{
     api::names::Names,
-    controller::plan::step::{Action, ApiRequest, DukeCommand, ServerCommand, Verb},
+    controller::plan::step::{Action, ApiRequest, DukeCommand, Removal, ServerCommand, Verb},
     kubernetes::kind::{Kind, ObjectId},
 };
 
@@ -118,6 +118,12 @@ impl Change {
                 | ApiRequest::Apply(_)
                 | ApiRequest::Create(_)
                 | ApiRequest::DeleteObject { .. }
+                // The pod is terminating already, together with its namespace.
+                | ApiRequest::DeletePod {
+                    removal: Removal::Deletion { grace_period: Some(0), .. },
+                    ..
+                }
+                | ApiRequest::DryRun(..)
                 | ApiRequest::LabelPod { .. }
                 | ApiRequest::MarkSuperseded(..)
                 | ApiRequest::RecordMemory(..)
@@ -127,7 +133,6 @@ impl Change {
                 ApiRequest::DeletePod { .. } => Self::PodRemoval,
                 ApiRequest::ExpandClaim(..) | ApiRequest::GrowClaim(..) => Self::Volumes,
                 ApiRequest::DeleteClaim(..)
-                | ApiRequest::DryRun(..)
                 | ApiRequest::FinishResize(..)
                 | ApiRequest::MarkPod(..)
                 | ApiRequest::Orphan(..)

@@ -1,8 +1,8 @@
 //! A group of one pod: when it borrows a replica and a Duke, and when its agent stands in for the Dukes. Pure.
 //!
 //! The borrowed pods make it an ordinary group of two data pods and one Duke, so the rolling update, the PDB and the scale-down
-//! do the rest. An evicted or deleted pod keeps serving within its grace period meanwhile. Everything follows from the live
-//! objects, and the operator can stop at any point.
+//! do the rest. An evicted or deleted master, whichever of the two pods it is, keeps serving within its grace period meanwhile.
+//! Everything follows from the live objects, and the operator can stop at any point.
 //!
 //! ```text
 //!  borrow:  a Duke ─▶ Withdrawn ─▶ the agent confirms ─▶ a second data pod
@@ -17,18 +17,18 @@ use std::{collections::BTreeSet, time::Duration};
 
 use jiff::SignedDuration;
 
-use super::{disruption::CAUSED_BY_PODS, retained, roll, storage};
+use super::{disruption::CAUSED_BY_PODS, retained, roll, storage, successor};
 use crate::{
     api::{ConditionType, Reason, Verdict, condition, label::ROLE_MASTER},
     controller::{
         observe::{DataPod, Observation, PodFacts, one_pod::Host},
         plan::{
             input::{Requirements, mode::Change, pods::OnePod, view::GroupView},
-            step::{Action, ApiRequest, ServerCommand, Step, Target},
+            step::{Action, ApiRequest, Removal, ServerCommand, Step, Target},
         },
         state::{PodsState, lasted},
     },
-    kubernetes::error::exceeded_quota,
+    kubernetes::{admission::Obstacle, error::exceeded_quota},
     render::one_pod::Stage,
 };
 
@@ -40,8 +40,8 @@ const ROOM_RETRY: Duration = Duration::from_mins(10);
 const TIME_TO_BORROW: Duration = Duration::from_mins(2);
 /// How long the agent keeps serving after each request to delay its stop.
 const STOP_DELAY: Duration = Duration::from_secs(10);
-/// How long a terminating pod waits for the Duke's pod to be created. A namespace that is being deleted refuses it.
-const DUKE_PATIENCE: Duration = Duration::from_secs(15);
+/// How the API server's refusal of a new pod ends if its namespace is being deleted.
+const NAMESPACE_TERMINATING: &str = "because it is being terminated";
 /// How long a borrowed PVC may stay unbound.
 const PROVISIONING: SignedDuration = SignedDuration::from_mins(1);
 /// The scheduler's refusals for want of a second volume.
@@ -96,15 +96,16 @@ fn tolerates_eviction(now: &GroupView<'_>) -> bool {
     now.desired.pods.persists || (is_expendable && hands_over)
 }
 
-/// The first pod, if it is terminating and can still hand over to a replica. The last third of its grace period is for saving.
+/// The master's pod, if it is terminating and can still hand over to a replica. The last third of its grace period is for saving.
 fn terminating_master<'a>(now: &GroupView<'a>) -> Option<&'a DataPod> {
     let lifecycle = &now.desired.pods.lifecycle;
     let may_borrow = !lifecycle.paused && !lifecycle.hibernated && now.stage().is_none();
-    let pod = now.observed.first_pod()?;
-    let has_time = time_left(now, pod)? > pod.facts.grace_period / 3 + STOP_DELAY;
-    let is_labelled = pod.facts.role.as_deref() == Some(ROLE_MASTER);
-    let is_busy = pod.answer.given().is_none() && pod.facts.ready && is_labelled;
-    (may_borrow && has_time && (pod.answers_as_master() || is_busy)).then_some(pod)
+    now.observed.data.iter().find(|pod| {
+        let has_time = time_left(now, pod) > Some(pod.facts.grace_period / 3 + STOP_DELAY);
+        let is_labelled = pod.facts.role.as_deref() == Some(ROLE_MASTER);
+        let is_busy = pod.answer.given().is_none() && pod.facts.ready && is_labelled;
+        may_borrow && has_time && !pod.facts.is_over() && (pod.answers_as_master() || is_busy)
+    })
 }
 
 /// What remains of a terminating pod's grace period.
@@ -113,19 +114,59 @@ fn time_left(now: &GroupView<'_>, pod: &DataPod) -> Option<Duration> {
     left.try_into().ok()
 }
 
-/// Keeps a terminating master serving while its replica starts. Without room, the wait helps only in a drain, which may add a node.
-pub(crate) fn delay_stop(now: &GroupView<'_>) -> Option<Step> {
+/// Keeps a terminating master serving while its replica starts, unless its namespace is being deleted.
+///
+/// A pod without a PVC waits even without these requests, for as long as its Services exist. Kubernetes deletes those of a
+/// terminating namespace only after its pods, so the operator ends that wait, in every mode.
+pub(crate) fn guide_termination(now: &GroupView<'_>, state: &mut PodsState) -> Vec<Step> {
+    let delay = delay_stop(now);
+    let pods = now.observed.data.iter().map(|pod| &pod.facts);
+    let waits = |it: &&PodFacts| it.terminating && it.claim.is_none() && !it.is_over();
+    let waiting: Vec<&PodFacts> = pods.filter(waits).collect();
+    if now.desired.pods.one_pod.is_none() || (delay.is_none() && waiting.is_empty()) {
+        return Vec::new();
+    }
+    let mut dry_runs = Vec::new();
+    if !is_namespace_terminating(now, state, &mut dry_runs) {
+        return delay.into_iter().chain(dry_runs).collect();
+    }
+    let remove = |pod: &PodFacts| {
+        let removal = Removal::Deletion {
+            resource_version: pod.resource_version.clone(),
+            grace_period: Some(0),
+        };
+        let name = &pod.name;
+        let why = format!("{name}: its namespace is being deleted, so no replica can start");
+        Step::new(Action::delete_pod(pod, removal), why)
+    };
+    waiting.into_iter().map(remove).chain(dry_runs).collect()
+}
+
+/// The request to keep serving. Without room for a replica, the wait helps only in a drain, which may add a node.
+fn delay_stop(now: &GroupView<'_>) -> Option<Step> {
     let borrows = now.desired.pods.one_pod.as_ref()?.need.is_some();
     let pod = terminating_master(now).filter(|_| borrows)?;
-    let is_recent = time_left(now, pod)? + DUKE_PATIENCE > pod.facts.grace_period;
-    let has_duke = is_recent || !now.observed.dukes.is_empty();
-    let may_come = has_duke && (!lacks_room(now) || now.observed.one_pod.host == Host::Draining);
+    let may_come = !lacks_room(now) || now.observed.one_pod.host == Host::Draining;
     let why = format!("{} serves until a replica is in sync", pod.facts.name);
     let command = ServerCommand::DelayStop {
         uses_tls: pod.facts.is_probed_by_tls,
     };
     let action = Action::Server(pod.address()?, command);
     (may_come && now.may(Change::RollingUpdate)).then(|| Step::new(action, why))
+}
+
+/// Whether the group has no Duke because its namespace is being deleted. The operator may not read Namespaces, so a dry run asks.
+fn is_namespace_terminating(
+    now: &GroupView<'_>,
+    state: &mut PodsState,
+    dry_runs: &mut Vec<Step>,
+) -> bool {
+    let lacks_duke = now.observed.dukes.iter().all(|it| it.facts.terminating);
+    let dukes = now.deployment().filter(|_| lacks_duke);
+    let trial = dukes.and_then(|it| successor::of_dukes(now, it, "borrowed Duke".to_owned()));
+    let hold = trial.and_then(|it| successor::check(now, (it, "a Duke"), state, dry_runs));
+    let obstacle = hold.and_then(|it| it.obstacle);
+    matches!(obstacle, Some(Obstacle::Rejected(cause)) if cause.contains(NAMESPACE_TERMINATING))
 }
 
 fn stage(now: &GroupView<'_>) -> Option<Stage> {

@@ -91,6 +91,11 @@ pub(super) fn variables(resolved: &resolved::Resolved) -> Vec<EnvVar> {
     if matches!(resolved.data.storage, resolved::Storage::EmptyDir(_)) {
         variables.push(pod::variable("DUKE_AGENT_EPHEMERAL", "true".to_owned()));
     }
+    if resolved.duke.replicas == 0 {
+        let api_server = "kubernetes.default.svc:443".to_owned();
+        variables.push(pod::variable("DUKE_AGENT_CONTROL_HOST", api_server));
+        variables.push(pod::variable("DUKE_AGENT_ONE_POD", "true".to_owned()));
+    }
     variables
 }
 

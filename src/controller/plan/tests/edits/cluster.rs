@@ -244,6 +244,11 @@ impl Cluster {
 
     /// Admission control without the quotas. Returns the spec with its defaults.
     pub(super) fn validate(&self, spec: &PodSpec) -> Result<PodSpec, String> {
+        if self.faults.is_namespace_terminating {
+            let cause =
+                "unable to create new content in namespace shop because it is being terminated";
+            return Err(cause.to_owned());
+        }
         if let Some(name) = spec.priority_class_name.as_ref().filter(|it| *it != "high") {
             return Err(format!("no PriorityClass with name {name} was found"));
         }

@@ -1,7 +1,8 @@
 //! Applies the same random events to a group of one pod and to a plain StatefulSet of one pod.
 //!
 //! Once an event has settled, the group must serve whenever the plain pod does, with at least its data. A bad edit takes the plain
-//! pod down, so one rule goes further: with room for a replica, neither a bad edit nor a later crash may cost a healthy pod.
+//! pod down, and without a volume it keeps nothing, so two rules go further. With room for a replica, neither a bad edit nor a
+//! later crash may cost a healthy pod, and no eviction or graceful deletion may cost the data.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -46,6 +47,10 @@ enum Event {
     Drain(usize),
     Uncordon,
     Delete,
+    /// A second deletion follows so many reconciles later.
+    DeleteTwice(usize),
+    /// The operator needs a minute to react.
+    DeleteUnnoticed,
     ForceDelete,
     DeleteNode,
     /// It also takes back any bad edit.
@@ -59,6 +64,19 @@ enum Event {
     FreeDisk,
     Reinstall,
     Wait,
+}
+
+impl Event {
+    fn is_graceful_removal(self) -> bool {
+        matches!(
+            self,
+            Self::Evict
+                | Self::Drain(_)
+                | Self::Delete
+                | Self::DeleteTwice(_)
+                | Self::DeleteUnnoticed
+        )
+    }
 }
 
 /// Both deployments have an AOF, on a node-bound PVC or in an `emptyDir`.
@@ -109,6 +127,8 @@ impl Plain {
         match event {
             Event::Evict
             | Event::Delete
+            | Event::DeleteTwice(_)
+            | Event::DeleteUnnoticed
             | Event::ForceDelete
             | Event::DeleteNode
             | Event::Reinstall => is_recreated = true,
@@ -204,6 +224,17 @@ fn apply(world: &mut World, event: Event, good: &mut Vec<Value>) -> Result<(), S
         Event::Drain(delay) => node.map_or(Ok(()), |node| drain(world, &node, delay))?,
         Event::Uncordon => cluster.cordoned.clear(),
         Event::Delete => cluster.terminate(name),
+        Event::DeleteTwice(delay) => {
+            cluster.terminate(name);
+            for _ in 0..delay {
+                world.tick()?;
+            }
+            world.cluster.terminate_master();
+        }
+        Event::DeleteUnnoticed => {
+            cluster.terminate(name);
+            world.stall_operator();
+        }
         Event::ForceDelete => cluster.remove(name),
         Event::DeleteNode => {
             if let Some(node) = node {
@@ -260,7 +291,9 @@ fn run(world: &mut World, setup: Setup, events: &[Event]) -> Result<&'static str
         write(world, &mut plain)?;
         world.cluster.note(&format!("event: {event:?}"));
         let is_harmless = matches!(event, Event::BadEdit(_) | Event::Crash(_) | Event::Wait);
-        let must_survive = is_harmless && setup.has_room && world.cluster.has_data();
+        let hands_over = event.is_graceful_removal() && plain.serves();
+        let must_survive =
+            (is_harmless || hands_over) && setup.has_room && world.cluster.has_data();
         let before = world.spec.clone();
         apply(world, event, &mut good)?;
         plain.apply(event, setup, world.spec != before);
@@ -286,6 +319,8 @@ fn draw_event(rng: &mut ChaCha8Rng) -> Event {
         Event::Crash(3),
         Event::Evict,
         Event::Delete,
+        Event::DeleteTwice(rng.random_range(1..24)),
+        Event::DeleteUnnoticed,
         Event::ForceDelete,
         Event::DeleteNode,
         Event::GoodEdit(pick(rng, &GOOD_EDITS)),

@@ -18,10 +18,13 @@ use crate::controller::observe::MainContainer;
 const FIRST_DELAY: Duration = Duration::from_secs(5);
 /// How long it keeps serving after each request.
 const DELAY: Duration = Duration::from_secs(10);
+const EPHEMERAL: &str = "DUKE_AGENT_EPHEMERAL";
+const ONE_POD: &str = "DUKE_AGENT_ONE_POD";
 
 #[derive(Default)]
 pub(super) struct Faults {
     pub(super) is_disk_full: bool,
+    pub(super) is_namespace_terminating: bool,
     /// The UIDs of the PVCs with damaged files. An `emptyDir` has the UID of its pod.
     pub(super) damaged: BTreeSet<String>,
     /// The number of crashes, by pod UID.
@@ -31,6 +34,17 @@ pub(super) struct Faults {
 }
 
 impl Pod {
+    fn has_variable(&self, name: &str) -> bool {
+        let containers = self.spec.containers.iter();
+        let mut variables = containers.flat_map(|it| it.env.iter().flatten());
+        variables.any(|it| it.name == name)
+    }
+
+    /// When the agent of a terminating pod stops its server at the latest.
+    fn deadline(&self) -> Option<Timestamp> {
+        Some(self.facts.gone_by? - self.facts.grace_period / 3)
+    }
+
     pub(super) fn is_backing_off(&self, time: Timestamp) -> bool {
         matches!(self.facts.restart, Some(Restart::Due(Some(due))) if time < due)
     }
@@ -106,34 +120,37 @@ impl Cluster {
         }
     }
 
-    /// Deletes a pod gracefully. It stops at once, unless it is a master whose agent stands in for the Dukes.
+    /// Deletes a pod gracefully. It stops at once, unless it is the master of a group of one pod.
     pub(super) fn terminate(&mut self, name: &str) {
-        let lingers = name == FIRST && self.one_pod.withdraw();
+        if name == FIRST {
+            self.one_pod.withdraw();
+        }
         let time = self.time;
-        let pod = self.pod(name);
-        let Some(pod) = pod.filter(|it| lingers && it.state == State::Master) else {
+        let lingers = |it: &&mut Pod| it.state == State::Master && it.has_variable(ONE_POD);
+        let Some(Pod { facts, .. }) = self.pod(name).filter(lingers) else {
             self.remove(name);
             return;
         };
-        let facts = &mut pod.facts;
-        (facts.terminating, facts.gone_by) = (true, Some(time + facts.grace_period));
-        self.faults.stops_at = time + FIRST_DELAY;
-    }
-
-    /// Keeps a terminating pod serving, for at most two thirds of its grace period.
-    pub(super) fn delay_stop(&mut self, name: &str) {
-        let facts = self.pod(name).map(|it| &it.facts);
-        if let Some(limit) = facts.and_then(|it| Some(it.gone_by? - it.grace_period / 3)) {
-            self.faults.stops_at = limit.min(self.time + DELAY);
+        if !facts.terminating {
+            (facts.terminating, facts.gone_by) = (true, Some(time + facts.grace_period));
+            self.faults.stops_at = time + FIRST_DELAY;
         }
     }
 
-    /// Removes the terminating pod after a switchover, or when its time is up.
+    pub(super) fn delay_stop(&mut self) {
+        self.faults.stops_at = self.time + DELAY;
+    }
+
+    /// Removes terminating pods after a switchover, or when their time is up. One without a PVC needs no request to wait.
     pub(super) fn finish_termination(&mut self) {
-        let is_due = self.time >= self.faults.stops_at;
-        let has_stopped = |it: &Pod| it.facts.terminating && (is_due || it.state != State::Master);
-        if self.pods.iter().any(has_stopped) {
-            self.remove(FIRST);
+        let has_stopped = |pod: &&Pod| {
+            let waits = self.time < self.faults.stops_at || pod.has_variable(EPHEMERAL);
+            let serves = pod.state == State::Master && waits && Some(self.time) < pod.deadline();
+            pod.facts.terminating && !serves
+        };
+        let stopped = self.pods.iter().filter(has_stopped);
+        for name in stopped.map(|it| it.facts.name.clone()).collect::<Vec<_>>() {
+            self.remove(&name);
         }
     }
 

@@ -171,9 +171,8 @@ impl Cluster {
             (self.group.nodes_version, self.group.nodes) = (version, nodes);
         } else if let Action::Duke(_, DukeCommand::TellRoster { roster }) = action {
             self.group.quorum = roster.quorum;
-        } else if let Action::Server(node, ServerCommand::DelayStop { .. }) = action {
-            let name = self.at(node).unwrap().facts.name.clone();
-            self.delay_stop(&name);
+        } else if let Action::Server(_, ServerCommand::DelayStop { .. }) = action {
+            self.delay_stop();
         } else if let Action::Server(node, ServerCommand::Promote { .. }) = action {
             let ordinal = self.at(node).unwrap().index;
             self.promote(ordinal);

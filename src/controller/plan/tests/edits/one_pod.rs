@@ -1,6 +1,6 @@
 //! A group of one pod in the modelled cluster: its agent, drains, and the pods that it borrows.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use rand::{SeedableRng as _, rngs::ChaCha8Rng};
 use serde_json::{Value, json};
@@ -12,7 +12,7 @@ use super::{
     world::World,
 };
 use crate::{
-    api::{Phase, label, names::Names},
+    api::{Durability, Phase, label, names::Names},
     controller::{
         observe::{
             Observation,
@@ -39,11 +39,9 @@ impl Agent {
         matches!(self.mounted, Some(Stage::Offered | Stage::InUse))
     }
 
-    /// Gives up the permission at SIGTERM, and returns whether the agent had it.
-    pub(super) fn withdraw(&mut self) -> bool {
-        let was_permitted = self.is_permitted();
+    /// Gives up the permission at SIGTERM.
+    pub(super) fn withdraw(&mut self) {
         self.mounted = Some(Stage::Withdrawn);
-        was_permitted
     }
 }
 
@@ -89,6 +87,15 @@ impl Cluster {
                 .then_some(Stage::Offered)
                 .or(agent.mounted),
         }
+    }
+
+    /// Deletes the master's pod gracefully, and returns its UID.
+    pub(super) fn terminate_master(&mut self) -> Option<String> {
+        let facts = &self.master()?.facts;
+        let (name, uid) = (facts.name.clone(), facts.uid.clone());
+        self.note(&format!("the user deletes {name}"));
+        self.terminate(&name);
+        Some(uid)
     }
 
     /// A second master needs a second server while the agent may promote the first.
@@ -292,6 +299,85 @@ fn a_terminating_pod_serves_until_a_borrowed_replica_has_taken_over() {
         run.rests(false);
         run.assert_alone();
     });
+}
+
+/// Deletes the pod, and then whichever pod is master after each number of reconciles, until the group has come to rest before that.
+fn delete_twice(has_volume: bool, is_operator_slow: bool) {
+    let mut deleted = BTreeSet::new();
+    for reconciles in 1.. {
+        let mut run = Run::new(has_volume, reconciles % 2 == 0);
+        let first = run.world.cluster.terminate_master().unwrap();
+        let (mut left, mut is_at_rest) = (reconciles, false);
+        run.until(false, |world, _| {
+            left -= 1;
+            is_at_rest =
+                world.cluster.is_complete(&world.spec) && !world.cluster.is_in_transition();
+            left == 0
+        });
+        let uid = run.world.cluster.terminate_master().unwrap();
+        if is_operator_slow {
+            run.world.stall_operator();
+        }
+        run.until(false, |world, _| world.cluster.ended.contains(&uid));
+        run.rests(false);
+        run.assert_alone();
+        deleted.insert((uid.starts_with(FIRST), uid == first));
+        if is_at_rest {
+            break;
+        }
+    }
+    // The first pod, the borrowed one, and the first pod's successor.
+    assert_eq!(deleted.len(), 3, "{deleted:?}");
+}
+
+#[test]
+fn a_second_deletion_hands_over_at_every_stage() {
+    delete_twice(false, false);
+    delete_twice(true, false);
+}
+
+#[test]
+fn a_pod_without_a_volume_hands_over_at_every_stage_if_the_operator_is_slow() {
+    delete_twice(false, true);
+}
+
+#[test]
+fn a_terminating_namespace_ends_the_wait_for_a_replica() {
+    for (has_volume, is_paused) in [(false, false), (false, true), (true, false)] {
+        let mut run = Run::new(has_volume, false);
+        run.patch(&json!({ "paused": is_paused }));
+        run.world.cluster.faults.is_namespace_terminating = true;
+        run.world.cluster.terminate_master();
+        for _ in 0..3 {
+            run.world.tick().unwrap();
+        }
+        let cluster = &run.world.cluster;
+        assert!(cluster.pods.is_empty(), "{}", cluster.trace);
+    }
+}
+
+#[test]
+fn the_group_is_fenced_from_the_replicas_first_sync_until_it_is_returned() {
+    for explicit in [None, Some(Durability::Async)] {
+        let mut run = Run::new(false, false);
+        run.patch(&json!({ "durability": explicit, "pipeline": { "image": "redis:7.4" } }));
+        let mut had_copy = false;
+        run.until(false, |world, _| {
+            // The status describes the cluster as it was before this reconcile.
+            let expected = if had_copy {
+                explicit.unwrap_or(Durability::Bounded)
+            } else {
+                Durability::Async
+            };
+            let (class, cluster) = (world.status().durability, &world.cluster);
+            assert_eq!(class, Some(expected), "{}", cluster.trace);
+            let mut pods = cluster.pods.iter();
+            had_copy = pods.any(|it| !it.is_duke && it.index == 1 && it.has_data);
+            let has_borrowed = cluster.trace.contains("pipeline-tea-1 is master");
+            has_borrowed && world.status().phase == Some(Phase::Ready)
+        });
+        run.assert_alone();
+    }
 }
 
 #[test]

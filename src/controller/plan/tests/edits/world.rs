@@ -320,6 +320,17 @@ impl World {
         Ok(is_active)
     }
 
+    /// Lets the cluster run for a minute without a reconcile.
+    pub(super) fn stall_operator(&mut self) {
+        self.cluster.note("the operator stalls");
+        let time = Duration::from_secs(20);
+        for _ in 0..3 {
+            self.cluster.time += time;
+            self.scene.wait(time);
+            self.run_cluster();
+        }
+    }
+
     fn log(&mut self, plan: &Plan, lines: &[String]) {
         let routine = ["Set", "Tell", "Label", "Seed", "Renew", "DryRun"];
         for line in lines
@@ -411,7 +422,8 @@ impl World {
 
     /// Fails if the action costs a healthy pod whose successor cannot run, for a reason that the operator could know.
     fn check(&self, action: &Action) -> Result<(), String> {
-        if self.scene.desired.pods.lifecycle.hibernated {
+        let is_deleted = self.cluster.faults.is_namespace_terminating;
+        if self.scene.desired.pods.lifecycle.hibernated || is_deleted {
             return Ok(());
         }
         let cluster = &self.cluster;

@@ -49,9 +49,11 @@ const CONTAINER_FIELDS: [&str; 6] = [
 /// Variables that the operator sets or depends on. All three lists include those of disabled
 /// features, so that enabling one never invalidates a template.
 const VARIABLES: &[&str] = &[
+    "DUKE_AGENT_CONTROL_HOST",
     "DUKE_AGENT_EPHEMERAL",
     "DUKE_AGENT_FORWARDER",
     "DUKE_AGENT_MASTER_SERVICE",
+    "DUKE_AGENT_ONE_POD",
     "DUKE_HOST",
     "DUKE_INSTANCE",
     "DUKE_PORT",
