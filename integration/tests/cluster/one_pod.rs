@@ -6,7 +6,7 @@ use anyhow::{Result, ensure};
 use futures::future::try_join_all;
 use integration::{
     client::run::Writer,
-    scene::{PodView, patiently},
+    scene::{PodView, Scene, patiently},
     servers::REDIS_8_8,
 };
 use serde_json::{Value, json};
@@ -22,6 +22,7 @@ mod evictions;
 mod features;
 
 const FIRST: &str = "pipeline-demo-0";
+const BORROWED: &str = "pipeline-demo-1";
 
 fn spec(has_volume: bool) -> Value {
     let mut spec = json!({
@@ -50,6 +51,26 @@ async fn alone(group: &Group<'_>) -> Result<PodView> {
         let is_alone = !found.contains("pod/duke-") && !found.contains("data-pipeline-demo-1");
         ensure!(is_alone, "{found}: {}", group.said().await?);
         Ok(pod)
+    })
+    .await
+}
+
+/// Deletes the first pod, and then the pod `next` as soon as that has become master. Returns once a further pod has taken over.
+async fn delete_twice(scene: &Scene, next: &str) -> Result<()> {
+    let first = scene.pod(FIRST).await?;
+    scene.delete_pod(FIRST, false).await?;
+    let second = patiently("another pod is master", 2 * SETTLE, async || {
+        let pod = scene.pod(next).await?;
+        ensure!(pod.role == "master" && pod.uid != first.uid, "{pod:?}");
+        Ok(pod)
+    })
+    .await?;
+    scene.delete_pod(next, false).await?;
+    patiently("a third pod is master", 2 * SETTLE, async || {
+        let pod = scene.pod(FIRST).await?;
+        let is_new = pod.uid != first.uid && pod.uid != second.uid;
+        ensure!(pod.role == "master" && is_new, "{pod:?}");
+        Ok(())
     })
     .await
 }

@@ -1,9 +1,10 @@
 //! Applies the same seeded events to a group of one pod and to a plain StatefulSet, and compares what their Services serve.
 //!
 //! The group must have every key that the plain pod has. A bad edit takes the plain pod down, but the group's pod must keep
-//! serving, also after crashes. The planner's edit model runs more seeds and more kinds of events.
+//! serving, also after crashes. Evictions and graceful deletions must keep its keys even without a volume. The planner's edit model
+//! runs more seeds and more kinds of events.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, time::Duration};
 
 use anyhow::{Context as _, Result, ensure};
 use futures::future::try_join;
@@ -13,8 +14,9 @@ use integration::{
 };
 use rand::{RngExt as _, SeedableRng as _, rngs::ChaCha8Rng};
 use serde_json::{Value, json};
+use tokio::time::sleep;
 
-use super::{FIRST, alone, spec};
+use super::{BORROWED, FIRST, alone, delete_twice, spec};
 use crate::{
     bed::{Bed, SETTLE},
     support::{Group, figure},
@@ -29,6 +31,10 @@ enum Event {
     Evict,
     Drain,
     Delete,
+    /// The group's pod of this name is deleted too, as soon as it has become master.
+    DeleteTwice(&'static str),
+    /// The operator is down for the first 20 seconds.
+    DeleteUnnoticed,
     ForceDelete,
     GoodEdit,
     BadEdit,
@@ -36,11 +42,14 @@ enum Event {
     Reinstall,
 }
 
-const EVENTS: [Event; 9] = [
+const EVENTS: [Event; 12] = [
     Event::Crash,
     Event::Evict,
     Event::Drain,
     Event::Delete,
+    Event::DeleteTwice(FIRST),
+    Event::DeleteTwice(BORROWED),
+    Event::DeleteUnnoticed,
     Event::ForceDelete,
     Event::GoodEdit,
     Event::BadEdit,
@@ -67,6 +76,8 @@ impl Manifest {
             | Event::Evict
             | Event::Drain
             | Event::Delete
+            | Event::DeleteTwice(_)
+            | Event::DeleteUnnoticed
             | Event::ForceDelete
             | Event::Reinstall => return self,
         };
@@ -148,6 +159,22 @@ async fn remove(bed: &Bed, scene: &Scene, event: Event) -> Result<()> {
     }
 }
 
+/// Deletes the pod while the operator is down, and waits for its successor.
+async fn delete_unnoticed(bed: &Bed, scene: &Scene) -> Result<()> {
+    let before = scene.pod(FIRST).await?;
+    bed.operator_stopped(async || {
+        scene.delete_pod(FIRST, false).await?;
+        sleep(Duration::from_secs(20)).await;
+        Ok(())
+    })
+    .await?;
+    patiently("the pod is replaced", 2 * SETTLE, async || {
+        ensure!(scene.pod(FIRST).await?.uid != before.uid, "it was kept");
+        Ok(())
+    })
+    .await
+}
+
 async fn keys(scene: &Scene) -> Result<BTreeSet<String>> {
     let ask = async || scene.ask(WORKLOAD, 6379, &["KEYS", "written-*"]).await;
     let keys = patiently("the Service answers", SETTLE, ask).await?;
@@ -188,6 +215,14 @@ impl Pair<'_> {
                 if !was_bad {
                     remove(bed, &self.plain, event).await?;
                 }
+            }
+            Event::DeleteTwice(next) => {
+                delete_twice(&self.ours.scene, next).await?;
+                remove(bed, &self.plain, Event::Delete).await?;
+            }
+            Event::DeleteUnnoticed => {
+                Box::pin(delete_unnoticed(bed, &self.ours.scene)).await?;
+                remove(bed, &self.plain, Event::Delete).await?;
             }
             Event::Reinstall => {
                 self.ours.delete().await?;
@@ -236,8 +271,19 @@ impl Pair<'_> {
     }
 
     async fn step(&mut self, event: Event, key: &str) -> Result<()> {
+        let needs_replica = matches!(event, Event::DeleteTwice(_) | Event::DeleteUnnoticed);
+        let hands_over =
+            needs_replica || matches!(event, Event::Evict | Event::Drain | Event::Delete);
+        // No replica starts after a bad edit.
+        let is_bad = self.manifest.is_bad;
+        let event = if needs_replica && is_bad {
+            Event::Delete
+        } else {
+            event
+        };
+        let is_harmless = matches!(event, Event::BadEdit | Event::Crash) || (hands_over && !is_bad);
         let mut before = BTreeSet::new();
-        if self.is_healthy && matches!(event, Event::BadEdit | Event::Crash) {
+        if self.is_healthy && is_harmless {
             before = keys(&self.ours.scene).await?;
         }
         Box::pin(self.apply(event)).await?;
@@ -287,9 +333,12 @@ async fn one_pod_is_never_worse_than_a_plain_stateful_set() -> Result<()> {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let draw = |_| EVENTS[rng.random_range(0..EVENTS.len())];
         let mut events: Vec<Event> = (0..4).map(draw).collect();
-        // So few seeds would rarely draw this order.
-        if seed == 0 {
-            events[..2].copy_from_slice(&[Event::BadEdit, Event::Crash]);
+        // So few seeds would rarely draw these orders.
+        match seed {
+            0 => events[..2].copy_from_slice(&[Event::BadEdit, Event::Crash]),
+            1 => (events[0], events[1]) = (Event::DeleteTwice(BORROWED), Event::DeleteUnnoticed),
+            2 => events[0] = Event::DeleteTwice(FIRST),
+            _ => {}
         }
         events.push(Event::Rollback);
         let what = format!("ONE_POD_SEED={seed}");

@@ -5,7 +5,7 @@ use futures::future::try_join_all;
 use integration::scene::patiently;
 use serde_json::{Value, json};
 
-use super::{FIRST, Loaded, alone, spec};
+use super::{BORROWED, FIRST, Loaded, alone, delete_twice, spec};
 use crate::{
     bed::{Bed, SETTLE},
     support::{Group, SOME},
@@ -50,6 +50,26 @@ async fn an_evicted_or_deleted_pod_hands_over_before_it_stops() -> Result<()> {
     let groups = [("evicted-pvc", spec(true)), ("evicted-cache", ephemeral)];
     let runs = groups.iter();
     try_join_all(runs.map(|(name, spec)| Box::pin(evict_and_delete(&bed, name, spec))))
+        .await
+        .map(drop)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn two_deletions_in_a_row_keep_the_data_without_a_volume() -> Result<()> {
+    let bed = Bed::get().await?;
+    let mut ephemeral = spec(false);
+    ephemeral["pipeline"]["storage"] = json!({ "emptyDir": {} });
+    let run = async |namespace: &str, next: &str| {
+        let group = Group::begin(&bed, namespace, &ephemeral).await?;
+        alone(&group).await?;
+        group.fill(SOME).await?;
+        delete_twice(&group.scene, next).await?;
+        alone(&group).await?;
+        group.has_kept(SOME).await?;
+        group.end().await
+    };
+    let groups = [("twice-successor", FIRST), ("twice-borrowed", BORROWED)];
+    try_join_all(groups.map(|(namespace, next)| Box::pin(run(namespace, next))))
         .await
         .map(drop)
 }
