@@ -317,12 +317,7 @@ fn event_reasons() -> impl Iterator<Item = String> {
             })
         }));
     }
-    let masterless = [
-        Reason::MasterUnreachable,
-        Reason::NoMajority,
-        Reason::NoMaster,
-        Reason::TooFewReplicas,
-    ];
+    let masterless = [Reason::NoMajority, Reason::NoMaster, Reason::TooFewReplicas];
     for phase in ["Hibernating", "Hibernated"] {
         let stopping = status(phase, ("Ready", "False", Reason::Hibernating.as_str()));
         events.extend(event::of_change(&PipelineStatus::default(), &stopping));

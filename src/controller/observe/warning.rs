@@ -1,5 +1,5 @@
 //! What the cluster's own controllers complain of in events, where nothing else says it: a
-//! StatefulSet whose pods are not admitted (a quota, a `LimitRange`), a pod whose volumes do not come.
+//! StatefulSet whose pods are not admitted (a quota, a `LimitRange`), a PVC that is not provisioned, a pod whose volumes do not come.
 //!
 //! Events are listed of single objects, only while pods are missing or do not start, and ever more
 //! seldom while nothing changes: a group at rest costs the API server nothing.
@@ -15,7 +15,7 @@ use k8s_openapi::api::core::v1::Event;
 use kube::{Client, api::ListParams};
 use tracing::debug;
 
-use super::{Observation, Phase, PodFacts};
+use super::{ClaimFacts, Observation, Phase, PodFacts};
 use crate::{api::names::Names, kubernetes::request::Api};
 
 /// How long something may be under way before its events are looked at.
@@ -29,7 +29,8 @@ const SUBJECTS_MAX: usize = 4;
 /// How long the API server may take.
 const LIMIT: Duration = Duration::from_secs(2);
 /// The reasons of the events which show that an object has got past its earlier warnings.
-const PROGRESS: [&str; 6] = [
+const PROGRESS: [&str; 7] = [
+    "ProvisioningSucceeded",
     "SuccessfulCreate",
     "SuccessfulAttachVolume",
     "Pulling",
@@ -47,6 +48,23 @@ pub struct Warning {
     pause: Duration,
     /// What was found.
     found: Option<String>,
+}
+
+impl Observation {
+    /// The PVCs without a volume whose pods wait for a node.
+    pub(crate) fn unbound_claims(&self) -> impl Iterator<Item = (&PodFacts, &ClaimFacts)> {
+        self.data.iter().filter_map(|pod| {
+            let (facts, claim) = (&pod.facts, self.claims.get(&pod.ordinal)?);
+            let is_mounted = facts.claim.as_ref() == Some(&claim.name);
+            let waits = facts.node.is_none() && !facts.terminating;
+            (is_mounted && waits && claim.volume.capacity.is_none()).then_some((facts, claim))
+        })
+    }
+}
+
+/// How a warning about this PVC begins.
+pub(crate) fn claim_subject(claim: &ClaimFacts) -> String {
+    format!("PersistentVolumeClaim/{}", claim.name)
 }
 
 /// Objects with which something is under way, by uid, with what people call them.
@@ -69,7 +87,11 @@ pub fn subjects(observed: &Observation, names: &Names) -> Vec<(String, String)> 
         .chain(dukes)
         .filter(starts)
         .map(|facts| (facts.uid.clone(), facts.name.clone()));
-    set.into_iter().chain(pods).take(SUBJECTS_MAX).collect()
+    // All PVCs have one template, so the first explains the others.
+    let claim = observed.unbound_claims().next();
+    let claim = claim.map(|(_, claim)| (claim.uid.clone(), claim_subject(claim)));
+    let all = set.into_iter().chain(claim).chain(pods);
+    all.take(SUBJECTS_MAX).collect()
 }
 
 /// Looks at the events of the objects whose turn it is; returns what is known of all of them.
@@ -133,7 +155,11 @@ async fn events(client: &Client, namespace: &str, uid: &str) -> Option<Vec<Event
 
 /// The last warning, unless the object has made progress since. Times have whole seconds, and the warning wins a tie.
 fn last_warning(events: &[Event]) -> Option<String> {
-    let is_warning = |event: &Event| event.type_.as_deref() == Some("Warning");
+    // Kubernetes reports a PVC without a class in a normal event.
+    let is_warning = |event: &Event| {
+        event.type_.as_deref() == Some("Warning")
+            || event.reason.as_deref() == Some("FailedBinding")
+    };
     let is_progress = |event: &Event| {
         event
             .reason

@@ -57,12 +57,14 @@ mod master;
 mod nodes;
 pub mod phase;
 mod pods;
+mod reach;
 mod replicas;
 mod resources;
 mod shard;
 pub mod spread;
 mod sync;
 mod synchronous;
+mod volumes;
 
 /// What was decided, as far as the status speaks of it.
 #[derive(Debug)]
@@ -227,6 +229,9 @@ fn verdicts(
     verdicts.extend(optional.into_iter().flatten());
     verdicts.extend(decisions.backup.verdicts.iter().cloned());
     verdicts
+        .into_iter()
+        .map(|it| reach::explain(now, it))
+        .collect()
 }
 
 /// Writes the conditions and the phase.

@@ -6,7 +6,7 @@
 use jiff::SignedDuration;
 use k8s_openapi::api::apps::v1::Deployment;
 
-use super::{Decisions, disk};
+use super::{Decisions, disk, volumes};
 use crate::{
     api::{ConditionType, Reason, Verdict, label},
     controller::{
@@ -23,8 +23,6 @@ use crate::{
 
 /// How long a pod may still be there after its time to stop is over.
 const OVERDUE: SignedDuration = SignedDuration::from_mins(1);
-/// How long a volume may take to be made until its pod counts as stuck.
-const PROVISIONING: SignedDuration = SignedDuration::from_secs(30);
 
 /// The verdict.
 pub(super) fn updated(
@@ -117,13 +115,13 @@ pub(super) fn trouble(
     let of_pod = |facts: &PodFacts| {
         // A large server may be killed at the end of its grace period, while it saves.
         let has_left = facts.terminating && facts.main == MainContainer::Stopped;
-        let is_stuck = !facts.ready && !has_left && !is_volume_under_way(now, facts);
+        let is_stuck = !facts.ready && !has_left && !volumes::is_under_way(now, facts);
         let trouble = facts.trouble.as_ref().filter(|_| is_stuck)?;
         Some(format!("{} is not ready: {trouble}", facts.name))
     };
     let warnings = now.observed.warnings.first().cloned();
     let overdue = || pods(now).find_map(|facts| overdue(now, facts));
-    no_storage_class(now)
+    volumes::obstacle(now)
         .or(warnings)
         .or_else(|| disk::full(now, state))
         .or_else(overdue)
@@ -135,34 +133,6 @@ pub(super) fn trouble(
                 now.desired.names.duke()
             ))
         })
-}
-
-/// A PVC that Kubernetes does not provision, because neither the spec nor the cluster names a storage class.
-fn no_storage_class(now: &GroupView<'_>) -> Option<String> {
-    let claim = now.observed.data.iter().find_map(|pod| {
-        let is_late =
-            pod.facts.claim_awaited_since.is_some() && !is_volume_under_way(now, &pod.facts);
-        let claim = now.observed.claims.get(&pod.ordinal);
-        claim.filter(|it| is_late && it.volume.is_blank && it.volume.class.is_none())
-    })?;
-    let is_unused = now.observed.claims.values().all(|it| it.volume.is_blank);
-    let otherwise = if is_unused {
-        ", or set spec.pipeline.storage to {emptyDir: {}} to run without volumes and lose the data with the pods"
-    } else {
-        ""
-    };
-    now.desired.pods.lifecycle.volume_size.as_ref()?;
-    Some(format!(
-        "the PVC {} gets no volume, because the cluster has no default StorageClass; set spec.pipeline.storage.storageClassName \
-         to a class from kubectl get storageclass{otherwise}",
-        claim.name
-    ))
-}
-
-/// Every new pod with a claim is refused by the scheduler until its volume is made: that is nothing for a person to mend.
-fn is_volume_under_way(now: &GroupView<'_>, facts: &PodFacts) -> bool {
-    let since = facts.claim_awaited_since;
-    since.is_some_and(|since| now.observed.time.duration_since(since) < PROVISIONING)
 }
 
 /// A pod that should be gone: Kubernetes makes no other one in its place. A sentence.

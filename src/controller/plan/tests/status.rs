@@ -21,6 +21,8 @@ use crate::{
     },
 };
 
+mod start;
+
 /// The pod in the column MASTER, or nothing.
 fn shown(scene: &mut Scene) -> Option<String> {
     scene.plan().status.master

@@ -111,7 +111,6 @@ reasons! {
     SingleNode: Itself, NoEvent, "All data pods share a node; review [scheduling](scheduling.md)", Info;
     SingleZone: Itself, NoEvent, "All data pods share a zone, or one of three or more zones has most Dukes", Info;
     Accepted: Itself, NoEvent, "You acknowledged a data loss, or a group of one pod lost data that its spec does not keep", Info;
-    MasterUnreachable: Itself, NoEvent, "Reserved and unused", Info;
 
     InvalidSpec: User, WarningAs("SpecRefused"), "The spec has errors, such as a memory limit of `256m` for `256Mi`",
         Action("Correct the named fields");
@@ -120,7 +119,7 @@ reasons! {
     SwitchoverRequired: Externally, NoEvent,
         "A [supervised update](operations.md#supervised-updates) or [manual failover](operations.md#turn-off-automatic-failover) waits",
         Action("Run `kubectl pipeline switchover`");
-    NoMajority: Itself, NoEvent, "Too few Dukes respond", Action("Check their pods");
+    NoMajority: Itself, NoEvent, "Too few Dukes respond", Action("Check their pods, and any NetworkPolicy");
     WaitingForReplicas: Itself, Warning, "A `Synchronous` master holds all replies, because too few replicas confirm",
         Action("Restore a replica");
     Bypassed: UserOrItself, Warning, "A client of a `Synchronous` group connects to a pod directly",

@@ -22,10 +22,6 @@ pub(super) const REMEDIES: &[(Reason, &str)] = &[
         "The group recovers automatically once the pods it is waiting for are available.",
     ),
     (
-        Reason::MasterUnreachable,
-        "Check the server logs: kubectl pipeline logs {} --data",
-    ),
-    (
         Reason::NoMajority,
         "Check the Dukes' nodes and logs: kubectl pipeline logs {} --dukes",
     ),
