@@ -1,5 +1,5 @@
 # The smallest Pipeline: three data pods and three Dukes. Each data pod has a 512Mi memory limit and
-# an AOF on a 2Gi PVC of the default StorageClass.
+# an AOF on a 4Gi PVC of the default StorageClass.
 #
 # Clients connect to duke-example:26379 (Sentinel protocol, master name `mymaster`),
 # or to pipeline-example:6379, which routes to the master.

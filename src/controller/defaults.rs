@@ -3,7 +3,7 @@
 //! The record is an annotation of the users Secret, the StatefulSet and, through its claim template, the PVCs. It therefore
 //! lasts as long as the data and the passwords do. Such an object without the annotation belongs to a group of an earlier build.
 
-use std::sync::Arc;
+use std::{slice, sync::Arc};
 
 use k8s_openapi::api::{
     apps::v1::StatefulSet,
@@ -16,15 +16,16 @@ use crate::{
     api::{
         Pipeline, PipelineSpec,
         access::ClientAccess,
-        defaults::{Fragment, Record},
+        defaults::{Fragment, Record, Volumes},
         label,
         names::{DATA_VOLUME, Names},
+        quantity,
     },
     kubernetes::{
         ownership::{Owner, Ownership},
         store::Caches,
     },
-    render::user,
+    render::{stateful_set::requested_size, user},
 };
 
 /// The objects of a group that carry its record.
@@ -59,7 +60,7 @@ impl Holders {
         }
     }
 
-    pub(crate) fn metadata(&self) -> impl Iterator<Item = &ObjectMeta> {
+    fn metadata(&self) -> impl Iterator<Item = &ObjectMeta> {
         let users = self.users.iter().map(|it| &it.metadata);
         let stateful_set = self.stateful_set.iter().map(|it| &it.metadata);
         let claims = self.claims.iter().map(|it| &it.metadata);
@@ -127,6 +128,24 @@ impl Holders {
     }
 }
 
+/// The volumes of a group, or of all shards of a cluster. PVCs may have grown, so they give the size only without a StatefulSet.
+fn volumes(holders: &[Holders]) -> Option<Volumes> {
+    let request = |claim: &PersistentVolumeClaim| {
+        let size = requested_size(claim.spec.as_ref()?)?;
+        Some((quantity::bytes(size)?, size.0.clone()))
+    };
+    let claims = || holders.iter().flat_map(|it| &it.claims);
+    let sets: Vec<_> = holders.iter().flat_map(|it| &it.stateful_set).collect();
+    let (_, size) = if sets.is_empty() {
+        claims().filter_map(|it| request(it)).min()?
+    } else {
+        let templates = sets.iter().flat_map(|it| &it.spec.volume_claim_templates);
+        templates.flatten().filter_map(request).max()?
+    };
+    let is_bound = claims().any(|claim| claim.spec.iter().any(|it| it.volume_name.is_some()));
+    Some(Volumes { size, is_bound })
+}
+
 fn has_had_master(pipeline: &Pipeline) -> bool {
     pipeline.status.iter().any(|it| it.last_master.is_some())
 }
@@ -145,16 +164,36 @@ pub(crate) struct Subject<'a> {
 
 impl Subject<'_> {
     /// Fills the defaults into the spec and the record into the annotations. Returns what the status is to report, and
-    /// why the manifest is refused.
-    pub(crate) fn complete(self, holders: &[&ObjectMeta]) -> (Option<Fragment>, Option<String>) {
-        let record = self.record(holders);
+    /// why the manifest is refused. The `shards` of a cluster also carry its record.
+    pub(crate) fn complete(
+        self,
+        shards: &[ObjectMeta],
+        holders: &[Holders],
+    ) -> (Option<Fragment>, Option<String>) {
+        let carriers = shards
+            .iter()
+            .chain(holders.iter().flat_map(Holders::metadata));
+        let record = self.record(&carriers.collect::<Vec<_>>());
         let annotations = self.metadata.annotations.get_or_insert_default();
         annotations.remove(label::DEFAULTS);
         annotations.extend(record.text().map(|it| (label::DEFAULTS.to_owned(), it)));
-        let Some(fragment) = record.fragment(self.spec) else {
+        let fragment = record.fragment(self.spec, volumes(holders).as_ref());
+        if fragment != Fragment::default() {
+            match fragment.under(self.spec) {
+                Ok(effective) => *self.spec = effective,
+                Err(error) => {
+                    let why = format!(
+                        "{}: the operator cannot apply the group's defaults: {error}",
+                        self.root
+                    );
+                    return (self.reported.cloned(), Some(why));
+                }
+            }
+        }
+        // Defaults in the status are evidence of a record.
+        if record == Record::default() {
             return (None, None);
-        };
-        *self.spec = fragment.under(self.spec);
+        }
         let bare = warning::bare_keys(self.metadata, self.root, self.spec);
         (Some(fragment), bare.into_iter().next())
     }
@@ -167,7 +206,10 @@ impl Subject<'_> {
         }
         match self.reported {
             // The objects are gone, or another client has removed the annotation.
-            Some(fragment) => Record::for_new_group(&fragment.under(self.spec)),
+            Some(fragment) => {
+                let effective = fragment.under(self.spec);
+                Record::for_new_group(effective.as_ref().unwrap_or(self.spec))
+            }
             None if self.has_served || !holders.is_empty() => Record::default(),
             None => read(self.metadata).unwrap_or_else(|| Record::for_new_group(self.spec)),
         }
@@ -193,7 +235,7 @@ pub(super) fn effective(
         spec: &mut pipeline.spec,
         reported: pipeline.status.as_ref().and_then(|it| it.defaults.as_ref()),
     };
-    let (applied, refusal) = subject.complete(&holders.metadata().collect::<Vec<_>>());
+    let (applied, refusal) = subject.complete(&[], slice::from_ref(&holders));
     let objection = refusal.or_else(|| holders.objection(&pipeline));
     (pipeline, applied, objection)
 }

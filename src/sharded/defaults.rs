@@ -39,10 +39,7 @@ pub(super) fn effective(
         reported: status.and_then(|it| it.defaults.as_ref()),
         has_served: status.is_some_and(|it| !it.data_holders.is_empty()),
     };
-    let all = shards
-        .iter()
-        .chain(holders.iter().flat_map(Holders::metadata));
-    let (applied, refusal) = subject.complete(&all.collect::<Vec<_>>());
+    let (applied, refusal) = subject.complete(&shards, &holders);
     // A new slot map would erase the keys on those PVCs. Later, each shard checks its own.
     let is_new = shards.is_empty() && status.is_none_or(|it| it.slot_map.is_none());
     let mut ignored = holders

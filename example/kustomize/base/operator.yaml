@@ -2636,16 +2636,8 @@ spec:
                     maxProperties: 128
                     type: object
                     x-kubernetes-validations:
-                    - message: >-
-                        must not set directives that the operator manages or that would break the
-                        group. Instead of cluster-enabled, create a ShardedPipeline. The reserved directives
-                        are aclfile, appenddirname, appendfilename, bind, bind-source-addr, daemonize,
-                        dbfilename, dir, enable-debug-command, enable-module-command,
-                        enable-protected-configs, include, masterauth, masteruser, pidfile, port, primaryauth, primaryuser,
-                        protected-mode, rename-command, replica-announce-ip, replica-announce-port,
-                        replica-announced, replica-ignore-maxmemory, replica-read-only, replicaof, requirepass,
-                        slaveof, supervised, unixsocket, unixsocketperm, user, cluster-*, tls-*
-                      rule: "!self.exists(key, key in ['aclfile', 'appenddirname', 'appendfilename', 'bind', 'bind-source-addr', 'daemonize', 'dbfilename', 'dir', 'enable-debug-command', 'enable-module-command', 'enable-protected-configs', 'include', 'masterauth', 'masteruser', 'pidfile', 'port', 'primaryauth', 'primaryuser', 'protected-mode', 'rename-command', 'replica-announce-ip', 'replica-announce-port', 'replica-announced', 'replica-ignore-maxmemory', 'replica-read-only', 'replicaof', 'requirepass', 'slaveof', 'supervised', 'unixsocket', 'unixsocketperm', 'user'] || key.startsWith('cluster-') || key.startsWith('tls-'))"
+                    - messageExpression: "'remove ' + ('aclfile' in self ? 'aclfile, ' : '') + ('appenddirname' in self && self['appenddirname'] != 'appendonlydir' ? 'appenddirname, ' : '') + ('appendfilename' in self && self['appendfilename'] != 'appendonly.aof' ? 'appendfilename, ' : '') + ('bind' in self && self['bind'] != '* -::*' && self['bind'] != '0.0.0.0' ? 'bind, ' : '') + ('bind-source-addr' in self ? 'bind-source-addr, ' : '') + ('daemonize' in self && self['daemonize'] != 'no' ? 'daemonize, ' : '') + ('dbfilename' in self && self['dbfilename'] != 'dump.rdb' ? 'dbfilename, ' : '') + ('dir' in self && self['dir'] != './' && self['dir'] != '/data' ? 'dir, ' : '') + ('enable-debug-command' in self ? 'enable-debug-command, ' : '') + ('enable-module-command' in self ? 'enable-module-command, ' : '') + ('enable-protected-configs' in self ? 'enable-protected-configs, ' : '') + ('include' in self ? 'include, ' : '') + ('masterauth' in self ? 'masterauth, ' : '') + ('masteruser' in self ? 'masteruser, ' : '') + ('pidfile' in self ? 'pidfile, ' : '') + ('port' in self && self['port'] != 6379 && self['port'] != '6379' ? 'port, ' : '') + ('primaryauth' in self ? 'primaryauth, ' : '') + ('primaryuser' in self ? 'primaryuser, ' : '') + ('protected-mode' in self && self['protected-mode'] != 'no' ? 'protected-mode, ' : '') + ('rename-command' in self ? 'rename-command, ' : '') + ('replica-announce-ip' in self ? 'replica-announce-ip, ' : '') + ('replica-announce-port' in self ? 'replica-announce-port, ' : '') + ('replica-announced' in self && self['replica-announced'] != 'yes' ? 'replica-announced, ' : '') + ('replica-ignore-maxmemory' in self && self['replica-ignore-maxmemory'] != 'yes' ? 'replica-ignore-maxmemory, ' : '') + ('replica-read-only' in self && self['replica-read-only'] != 'yes' ? 'replica-read-only, ' : '') + ('replicaof' in self ? 'replicaof, ' : '') + ('requirepass' in self ? 'requirepass, ' : '') + ('slaveof' in self ? 'slaveof, ' : '') + ('supervised' in self && self['supervised'] != 'no' ? 'supervised, ' : '') + ('unixsocket' in self ? 'unixsocket, ' : '') + ('unixsocketperm' in self ? 'unixsocketperm, ' : '') + ('user' in self ? 'user, ' : '') + (self.exists(key, key.startsWith('cluster-')) ? 'cluster-*, ' : '') + (self.exists(key, key.startsWith('tls-')) ? 'tls-*, ' : '') + 'which the operator sets itself or which would break the group. Instead of cluster-enabled, create a ShardedPipeline'"
+                      rule: "!('aclfile' in self || 'appenddirname' in self && self['appenddirname'] != 'appendonlydir' || 'appendfilename' in self && self['appendfilename'] != 'appendonly.aof' || 'bind' in self && self['bind'] != '* -::*' && self['bind'] != '0.0.0.0' || 'bind-source-addr' in self || 'daemonize' in self && self['daemonize'] != 'no' || 'dbfilename' in self && self['dbfilename'] != 'dump.rdb' || 'dir' in self && self['dir'] != './' && self['dir'] != '/data' || 'enable-debug-command' in self || 'enable-module-command' in self || 'enable-protected-configs' in self || 'include' in self || 'masterauth' in self || 'masteruser' in self || 'pidfile' in self || 'port' in self && self['port'] != 6379 && self['port'] != '6379' || 'primaryauth' in self || 'primaryuser' in self || 'protected-mode' in self && self['protected-mode'] != 'no' || 'rename-command' in self || 'replica-announce-ip' in self || 'replica-announce-port' in self || 'replica-announced' in self && self['replica-announced'] != 'yes' || 'replica-ignore-maxmemory' in self && self['replica-ignore-maxmemory'] != 'yes' || 'replica-read-only' in self && self['replica-read-only'] != 'yes' || 'replicaof' in self || 'requirepass' in self || 'slaveof' in self || 'supervised' in self && self['supervised'] != 'no' || 'unixsocket' in self || 'unixsocketperm' in self || 'user' in self || self.exists(key, key.startsWith('cluster-')) || self.exists(key, key.startsWith('tls-')))"
                   customConfig:
                     description: |-
                       Lines of redis.conf, one directive each. Applied with `CONFIG SET` where possible, otherwise
@@ -2653,6 +2645,13 @@ spec:
                     items:
                       maxLength: 1024
                       type: string
+                      x-kubernetes-validations:
+                      - messageExpression: "'remove ' + self + ', which the operator sets itself or which would break the group'"
+                        rule: "!self.matches(r'(?i)^\\s*(aclfile|bind-source-addr|enable-debug-command|enable-module-command|enable-protected-configs|include|masterauth|masteruser|pidfile|primaryauth|primaryuser|rename-command|replica-announce-ip|replica-announce-port|replicaof|requirepass|slaveof|unixsocket|unixsocketperm|user|cluster-[-a-z0-9]*|tls-[-a-z0-9]*)(\\s|$)')"
+                      - messageExpression: "'remove ' + self + ', which the operator sets itself or which would break the group'"
+                        rule: "!self.matches(r'(?i)^\\s*(appenddirname|appendfilename|bind|daemonize|dbfilename|dir|port|protected-mode|replica-announced|replica-ignore-maxmemory|replica-read-only|supervised)(\\s|$)') || self.matches(r'(?i)^\\s*(appenddirname\\s+[\\x22\\x27]?appendonlydir|appendfilename\\s+[\\x22\\x27]?appendonly\\.aof|bind\\s+[\\x22\\x27]?\\*\\s+-::\\*|bind\\s+[\\x22\\x27]?0\\.0\\.0\\.0|daemonize\\s+[\\x22\\x27]?no|dbfilename\\s+[\\x22\\x27]?dump\\.rdb|dir\\s+[\\x22\\x27]?\\./|dir\\s+[\\x22\\x27]?/data|port\\s+[\\x22\\x27]?6379|protected-mode\\s+[\\x22\\x27]?no|replica-announced\\s+[\\x22\\x27]?yes|replica-ignore-maxmemory\\s+[\\x22\\x27]?yes|replica-read-only\\s+[\\x22\\x27]?yes|supervised\\s+[\\x22\\x27]?no)[\\x22\\x27]?\\s*$')"
+                      - messageExpression: "'servers cannot read the size in ' + self + '; write kb for Ki, mb for Mi, gb for Gi, as in maxmemory 1gb'"
+                        rule: "!self.matches(r'(?i)^\\s*(active-defrag-ignore-bytes|auto-aof-rewrite-min-size|client-output-buffer-limit|client-query-buffer-limit|hash-max-listpack-value|hash-max-ziplist-value|hll-sparse-max-bytes|maxmemory|maxmemory-clients|proto-max-bulk-len|repl-backlog-size|set-max-listpack-value|stream-node-max-bytes|zset-max-listpack-value|zset-max-ziplist-value)\\s(.*\\s)?[0-9.]+[KMGT]iB?(\\s|$)')"
                     maxItems: 128
                     type: array
                     x-kubernetes-validations:
@@ -2660,10 +2659,6 @@ spec:
                       rule: >-
                         self.all(line, !line.matches(r'[\r\n]') &&
                         line.matches(r'^\s*($|#|[A-Za-z][-_A-Za-z0-9]*($|\s))'))
-                    - messageExpression: "'spec.pipeline.customConfig: remove ' + self.filter(line, line.matches(r'(?i)^\\s*(aclfile|appenddirname|appendfilename|bind|bind-source-addr|daemonize|dbfilename|dir|enable-debug-command|enable-module-command|enable-protected-configs|include|masterauth|masteruser|pidfile|port|primaryauth|primaryuser|protected-mode|rename-command|replica-announce-ip|replica-announce-port|replica-announced|replica-ignore-maxmemory|replica-read-only|replicaof|requirepass|slaveof|supervised|unixsocket|unixsocketperm|user|cluster-[-a-z0-9]*|tls-[-a-z0-9]*)(\\s|$)'))[0] + ', which the operator sets itself or which would break the group'"
-                      rule: "!self.exists(line, line.matches(r'(?i)^\\s*(aclfile|appenddirname|appendfilename|bind|bind-source-addr|daemonize|dbfilename|dir|enable-debug-command|enable-module-command|enable-protected-configs|include|masterauth|masteruser|pidfile|port|primaryauth|primaryuser|protected-mode|rename-command|replica-announce-ip|replica-announce-port|replica-announced|replica-ignore-maxmemory|replica-read-only|replicaof|requirepass|slaveof|supervised|unixsocket|unixsocketperm|user|cluster-[-a-z0-9]*|tls-[-a-z0-9]*)(\\s|$)'))"
-                    - messageExpression: "'spec.pipeline.customConfig: servers cannot read the size in ' + self.filter(line, line.matches(r'(?i)^\\s*(active-defrag-ignore-bytes|auto-aof-rewrite-min-size|client-output-buffer-limit|client-query-buffer-limit|hash-max-listpack-value|hash-max-ziplist-value|hll-sparse-max-bytes|maxmemory|maxmemory-clients|proto-max-bulk-len|repl-backlog-size|set-max-listpack-value|stream-node-max-bytes|zset-max-listpack-value|zset-max-ziplist-value)\\s(.*\\s)?[0-9.]+[KMGT]iB?(\\s|$)'))[0] + '; write kb for Ki, mb for Mi, gb for Gi, as in maxmemory 1gb'"
-                      rule: "!self.exists(line, line.matches(r'(?i)^\\s*(active-defrag-ignore-bytes|auto-aof-rewrite-min-size|client-output-buffer-limit|client-query-buffer-limit|hash-max-listpack-value|hash-max-ziplist-value|hll-sparse-max-bytes|maxmemory|maxmemory-clients|proto-max-bulk-len|repl-backlog-size|set-max-listpack-value|stream-node-max-bytes|zset-max-listpack-value|zset-max-ziplist-value)\\s(.*\\s)?[0-9.]+[KMGT]iB?(\\s|$)'))"
                   disruptionBudget:
                     description: The disruption budget of the data pods.
                     properties:
@@ -3266,8 +3261,8 @@ spec:
                   storage:
                     description: |-
                       Storage for the data directory. Defaults to one PVC per data pod, of four times the memory limit at creation, rounded up
-                      to whole GiB. A group with PVCs keeps an AOF unless it sets `appendonly`. A cache, which is a group created with an
-                      `allkeys-*` policy, gets neither by default.
+                      to whole GiB and at least 4Gi. A group with PVCs keeps an AOF unless it sets `appendonly`. A cache, which is a group created
+                      with an `allkeys-*` policy, gets neither by default while it has such a policy.
                     nullable: true
                     properties:
                       emptyDir:
@@ -3482,10 +3477,10 @@ spec:
                       size:
                         description: |-
                           Size of one PVC per data pod, such as `10Gi`: a shorthand for `persistentVolumeClaim`. It
-                          can grow but not shrink.
+                          can grow but not shrink. `auto` keeps the size of existing PVCs, and gives a group without any the default size.
                         maxLength: 32
                         nullable: true
-                        pattern: ^[1-9][0-9]*(\.[0-9]+)?[MGTP]i?$
+                        pattern: ^(auto|[1-9][0-9]*(\.[0-9]+)?[MGTP]i?)$
                         type: string
                       storageClassName:
                         description: |-
@@ -3502,8 +3497,8 @@ spec:
                         set only one of size, emptyDir and persistentVolumeClaim; storageClassName goes
                         with size or alone
                       rule: "!(has(self.size) || has(self.storageClassName)) || !(has(self.emptyDir) || has(self.persistentVolumeClaim))"
-                    - message: size must be a number with a Kubernetes unit, such as 10Gi or 500Mi
-                      rule: "!has(self.size) || self.size.matches('^[0-9.]+[MGTP]i?$')"
+                    - message: size must be auto, or a number with a Kubernetes unit, such as 10Gi or 500Mi
+                      rule: "!has(self.size) || self.size.matches('^(auto|[0-9.]+[MGTP]i?)$')"
                   terminationGracePeriodSeconds:
                     description: |-
                       Time for a pod to run its shutdown script and save its data, in seconds, from 1 to 3600.
@@ -4493,7 +4488,7 @@ spec:
                   type: object
                 type: array
               generation:
-                description: "Deprecated: use `seedGeneration`."
+                description: "No longer written: use `seedGeneration`."
                 format: int64
                 nullable: true
                 type: integer
@@ -4514,7 +4509,7 @@ spec:
                 nullable: true
                 type: string
               lastFailover:
-                description: "Deprecated: use `failovers`."
+                description: "No longer written: use `failovers`."
                 nullable: true
                 properties:
                   epoch:
@@ -4985,12 +4980,12 @@ spec:
                 nullable: true
                 type: string
               totalDukes:
-                description: "Deprecated: use `dukes`."
+                description: "No longer written: use `dukes`."
                 format: int32
                 nullable: true
                 type: integer
               totalReplicas:
-                description: "Deprecated: use `replicas`."
+                description: "No longer written: use `replicas`."
                 format: int32
                 nullable: true
                 type: integer
@@ -5036,7 +5031,7 @@ spec:
           rule: "!has(oldSelf.status) || !has(oldSelf.status.volumeSize) || (has(oldSelf.spec.pipeline) && (has(oldSelf.spec.pipeline.storage) && (has(oldSelf.spec.pipeline.storage.size) || has(oldSelf.spec.pipeline.storage.persistentVolumeClaim)))) || !has(self.spec.pipeline) || !self.spec.pipeline.?storage.?persistentVolumeClaim.?metadata.?name.hasValue() || self.spec.pipeline.storage.persistentVolumeClaim.metadata.name == 'data'"
         - fieldPath: .spec.pipeline.storage
           message: volumes cannot shrink; keep the size, or create a new Pipeline and copy the data
-          rule: "!(has(self.spec.pipeline) && (has(self.spec.pipeline.storage) && (has(self.spec.pipeline.storage.size) || has(self.spec.pipeline.storage.persistentVolumeClaim))) && (has(self.spec.pipeline.storage.size) || (type(self.spec.pipeline.storage.persistentVolumeClaim.spec.resources.requests['storage']) in [string] && isQuantity(self.spec.pipeline.storage.persistentVolumeClaim.spec.resources.requests['storage']))) && has(oldSelf.spec.pipeline) && (has(oldSelf.spec.pipeline.storage) && (has(oldSelf.spec.pipeline.storage.size) || has(oldSelf.spec.pipeline.storage.persistentVolumeClaim))) && (has(oldSelf.spec.pipeline.storage.size) || (type(oldSelf.spec.pipeline.storage.persistentVolumeClaim.spec.resources.requests['storage']) in [string] && isQuantity(oldSelf.spec.pipeline.storage.persistentVolumeClaim.spec.resources.requests['storage'])))) || !(has(self.spec.pipeline.storage.size) ? quantity(self.spec.pipeline.storage.size) : quantity(self.spec.pipeline.storage.persistentVolumeClaim.spec.resources.requests['storage'])).isLessThan((has(oldSelf.spec.pipeline.storage.size) ? quantity(oldSelf.spec.pipeline.storage.size) : quantity(oldSelf.spec.pipeline.storage.persistentVolumeClaim.spec.resources.requests['storage']))) || (has(oldSelf.status) && has(oldSelf.status.volumeSize) && !(has(self.spec.pipeline.storage.size) ? quantity(self.spec.pipeline.storage.size) : quantity(self.spec.pipeline.storage.persistentVolumeClaim.spec.resources.requests['storage'])).isLessThan(quantity(oldSelf.status.volumeSize)))"
+          rule: "!(has(self.spec.pipeline) && (has(self.spec.pipeline.storage) && (has(self.spec.pipeline.storage.size) || has(self.spec.pipeline.storage.persistentVolumeClaim))) && (has(self.spec.pipeline.storage.size) ? self.spec.pipeline.storage.size != 'auto' : (type(self.spec.pipeline.storage.persistentVolumeClaim.spec.resources.requests['storage']) in [string] && isQuantity(self.spec.pipeline.storage.persistentVolumeClaim.spec.resources.requests['storage']))) && has(oldSelf.spec.pipeline) && (has(oldSelf.spec.pipeline.storage) && (has(oldSelf.spec.pipeline.storage.size) || has(oldSelf.spec.pipeline.storage.persistentVolumeClaim))) && (has(oldSelf.spec.pipeline.storage.size) ? oldSelf.spec.pipeline.storage.size != 'auto' : (type(oldSelf.spec.pipeline.storage.persistentVolumeClaim.spec.resources.requests['storage']) in [string] && isQuantity(oldSelf.spec.pipeline.storage.persistentVolumeClaim.spec.resources.requests['storage'])))) || !(has(self.spec.pipeline.storage.size) ? quantity(self.spec.pipeline.storage.size) : quantity(self.spec.pipeline.storage.persistentVolumeClaim.spec.resources.requests['storage'])).isLessThan((has(oldSelf.spec.pipeline.storage.size) ? quantity(oldSelf.spec.pipeline.storage.size) : quantity(oldSelf.spec.pipeline.storage.persistentVolumeClaim.spec.resources.requests['storage']))) || (has(oldSelf.status) && has(oldSelf.status.volumeSize) && !(has(self.spec.pipeline.storage.size) ? quantity(self.spec.pipeline.storage.size) : quantity(self.spec.pipeline.storage.persistentVolumeClaim.spec.resources.requests['storage'])).isLessThan(quantity(oldSelf.status.volumeSize)))"
         - fieldPath: .spec.hibernated
           message: >-
             needs persistent volumes, or the data would be lost; set
@@ -7763,16 +7758,8 @@ spec:
                         maxProperties: 128
                         type: object
                         x-kubernetes-validations:
-                        - message: >-
-                            must not set directives that the operator manages or that would break the
-                            group. Instead of cluster-enabled, create a ShardedPipeline. The reserved directives
-                            are aclfile, appenddirname, appendfilename, bind, bind-source-addr, daemonize,
-                            dbfilename, dir, enable-debug-command, enable-module-command,
-                            enable-protected-configs, include, masterauth, masteruser, pidfile, port, primaryauth, primaryuser,
-                            protected-mode, rename-command, replica-announce-ip, replica-announce-port,
-                            replica-announced, replica-ignore-maxmemory, replica-read-only, replicaof, requirepass,
-                            slaveof, supervised, unixsocket, unixsocketperm, user, cluster-*, tls-*
-                          rule: "!self.exists(key, key in ['aclfile', 'appenddirname', 'appendfilename', 'bind', 'bind-source-addr', 'daemonize', 'dbfilename', 'dir', 'enable-debug-command', 'enable-module-command', 'enable-protected-configs', 'include', 'masterauth', 'masteruser', 'pidfile', 'port', 'primaryauth', 'primaryuser', 'protected-mode', 'rename-command', 'replica-announce-ip', 'replica-announce-port', 'replica-announced', 'replica-ignore-maxmemory', 'replica-read-only', 'replicaof', 'requirepass', 'slaveof', 'supervised', 'unixsocket', 'unixsocketperm', 'user'] || key.startsWith('cluster-') || key.startsWith('tls-'))"
+                        - messageExpression: "'remove ' + ('aclfile' in self ? 'aclfile, ' : '') + ('appenddirname' in self && self['appenddirname'] != 'appendonlydir' ? 'appenddirname, ' : '') + ('appendfilename' in self && self['appendfilename'] != 'appendonly.aof' ? 'appendfilename, ' : '') + ('bind' in self && self['bind'] != '* -::*' && self['bind'] != '0.0.0.0' ? 'bind, ' : '') + ('bind-source-addr' in self ? 'bind-source-addr, ' : '') + ('daemonize' in self && self['daemonize'] != 'no' ? 'daemonize, ' : '') + ('dbfilename' in self && self['dbfilename'] != 'dump.rdb' ? 'dbfilename, ' : '') + ('dir' in self && self['dir'] != './' && self['dir'] != '/data' ? 'dir, ' : '') + ('enable-debug-command' in self ? 'enable-debug-command, ' : '') + ('enable-module-command' in self ? 'enable-module-command, ' : '') + ('enable-protected-configs' in self ? 'enable-protected-configs, ' : '') + ('include' in self ? 'include, ' : '') + ('masterauth' in self ? 'masterauth, ' : '') + ('masteruser' in self ? 'masteruser, ' : '') + ('pidfile' in self ? 'pidfile, ' : '') + ('port' in self && self['port'] != 6379 && self['port'] != '6379' ? 'port, ' : '') + ('primaryauth' in self ? 'primaryauth, ' : '') + ('primaryuser' in self ? 'primaryuser, ' : '') + ('protected-mode' in self && self['protected-mode'] != 'no' ? 'protected-mode, ' : '') + ('rename-command' in self ? 'rename-command, ' : '') + ('replica-announce-ip' in self ? 'replica-announce-ip, ' : '') + ('replica-announce-port' in self ? 'replica-announce-port, ' : '') + ('replica-announced' in self && self['replica-announced'] != 'yes' ? 'replica-announced, ' : '') + ('replica-ignore-maxmemory' in self && self['replica-ignore-maxmemory'] != 'yes' ? 'replica-ignore-maxmemory, ' : '') + ('replica-read-only' in self && self['replica-read-only'] != 'yes' ? 'replica-read-only, ' : '') + ('replicaof' in self ? 'replicaof, ' : '') + ('requirepass' in self ? 'requirepass, ' : '') + ('slaveof' in self ? 'slaveof, ' : '') + ('supervised' in self && self['supervised'] != 'no' ? 'supervised, ' : '') + ('unixsocket' in self ? 'unixsocket, ' : '') + ('unixsocketperm' in self ? 'unixsocketperm, ' : '') + ('user' in self ? 'user, ' : '') + (self.exists(key, key.startsWith('cluster-')) ? 'cluster-*, ' : '') + (self.exists(key, key.startsWith('tls-')) ? 'tls-*, ' : '') + 'which the operator sets itself or which would break the group. Instead of cluster-enabled, create a ShardedPipeline'"
+                          rule: "!('aclfile' in self || 'appenddirname' in self && self['appenddirname'] != 'appendonlydir' || 'appendfilename' in self && self['appendfilename'] != 'appendonly.aof' || 'bind' in self && self['bind'] != '* -::*' && self['bind'] != '0.0.0.0' || 'bind-source-addr' in self || 'daemonize' in self && self['daemonize'] != 'no' || 'dbfilename' in self && self['dbfilename'] != 'dump.rdb' || 'dir' in self && self['dir'] != './' && self['dir'] != '/data' || 'enable-debug-command' in self || 'enable-module-command' in self || 'enable-protected-configs' in self || 'include' in self || 'masterauth' in self || 'masteruser' in self || 'pidfile' in self || 'port' in self && self['port'] != 6379 && self['port'] != '6379' || 'primaryauth' in self || 'primaryuser' in self || 'protected-mode' in self && self['protected-mode'] != 'no' || 'rename-command' in self || 'replica-announce-ip' in self || 'replica-announce-port' in self || 'replica-announced' in self && self['replica-announced'] != 'yes' || 'replica-ignore-maxmemory' in self && self['replica-ignore-maxmemory'] != 'yes' || 'replica-read-only' in self && self['replica-read-only'] != 'yes' || 'replicaof' in self || 'requirepass' in self || 'slaveof' in self || 'supervised' in self && self['supervised'] != 'no' || 'unixsocket' in self || 'unixsocketperm' in self || 'user' in self || self.exists(key, key.startsWith('cluster-')) || self.exists(key, key.startsWith('tls-')))"
                       customConfig:
                         description: |-
                           Lines of redis.conf, one directive each. Applied with `CONFIG SET` where possible, otherwise
@@ -7780,6 +7767,13 @@ spec:
                         items:
                           maxLength: 1024
                           type: string
+                          x-kubernetes-validations:
+                          - messageExpression: "'remove ' + self + ', which the operator sets itself or which would break the group'"
+                            rule: "!self.matches(r'(?i)^\\s*(aclfile|bind-source-addr|enable-debug-command|enable-module-command|enable-protected-configs|include|masterauth|masteruser|pidfile|primaryauth|primaryuser|rename-command|replica-announce-ip|replica-announce-port|replicaof|requirepass|slaveof|unixsocket|unixsocketperm|user|cluster-[-a-z0-9]*|tls-[-a-z0-9]*)(\\s|$)')"
+                          - messageExpression: "'remove ' + self + ', which the operator sets itself or which would break the group'"
+                            rule: "!self.matches(r'(?i)^\\s*(appenddirname|appendfilename|bind|daemonize|dbfilename|dir|port|protected-mode|replica-announced|replica-ignore-maxmemory|replica-read-only|supervised)(\\s|$)') || self.matches(r'(?i)^\\s*(appenddirname\\s+[\\x22\\x27]?appendonlydir|appendfilename\\s+[\\x22\\x27]?appendonly\\.aof|bind\\s+[\\x22\\x27]?\\*\\s+-::\\*|bind\\s+[\\x22\\x27]?0\\.0\\.0\\.0|daemonize\\s+[\\x22\\x27]?no|dbfilename\\s+[\\x22\\x27]?dump\\.rdb|dir\\s+[\\x22\\x27]?\\./|dir\\s+[\\x22\\x27]?/data|port\\s+[\\x22\\x27]?6379|protected-mode\\s+[\\x22\\x27]?no|replica-announced\\s+[\\x22\\x27]?yes|replica-ignore-maxmemory\\s+[\\x22\\x27]?yes|replica-read-only\\s+[\\x22\\x27]?yes|supervised\\s+[\\x22\\x27]?no)[\\x22\\x27]?\\s*$')"
+                          - messageExpression: "'servers cannot read the size in ' + self + '; write kb for Ki, mb for Mi, gb for Gi, as in maxmemory 1gb'"
+                            rule: "!self.matches(r'(?i)^\\s*(active-defrag-ignore-bytes|auto-aof-rewrite-min-size|client-output-buffer-limit|client-query-buffer-limit|hash-max-listpack-value|hash-max-ziplist-value|hll-sparse-max-bytes|maxmemory|maxmemory-clients|proto-max-bulk-len|repl-backlog-size|set-max-listpack-value|stream-node-max-bytes|zset-max-listpack-value|zset-max-ziplist-value)\\s(.*\\s)?[0-9.]+[KMGT]iB?(\\s|$)')"
                         maxItems: 128
                         type: array
                         x-kubernetes-validations:
@@ -7787,10 +7781,6 @@ spec:
                           rule: >-
                             self.all(line, !line.matches(r'[\r\n]') &&
                             line.matches(r'^\s*($|#|[A-Za-z][-_A-Za-z0-9]*($|\s))'))
-                        - messageExpression: "'spec.pipeline.customConfig: remove ' + self.filter(line, line.matches(r'(?i)^\\s*(aclfile|appenddirname|appendfilename|bind|bind-source-addr|daemonize|dbfilename|dir|enable-debug-command|enable-module-command|enable-protected-configs|include|masterauth|masteruser|pidfile|port|primaryauth|primaryuser|protected-mode|rename-command|replica-announce-ip|replica-announce-port|replica-announced|replica-ignore-maxmemory|replica-read-only|replicaof|requirepass|slaveof|supervised|unixsocket|unixsocketperm|user|cluster-[-a-z0-9]*|tls-[-a-z0-9]*)(\\s|$)'))[0] + ', which the operator sets itself or which would break the group'"
-                          rule: "!self.exists(line, line.matches(r'(?i)^\\s*(aclfile|appenddirname|appendfilename|bind|bind-source-addr|daemonize|dbfilename|dir|enable-debug-command|enable-module-command|enable-protected-configs|include|masterauth|masteruser|pidfile|port|primaryauth|primaryuser|protected-mode|rename-command|replica-announce-ip|replica-announce-port|replica-announced|replica-ignore-maxmemory|replica-read-only|replicaof|requirepass|slaveof|supervised|unixsocket|unixsocketperm|user|cluster-[-a-z0-9]*|tls-[-a-z0-9]*)(\\s|$)'))"
-                        - messageExpression: "'spec.pipeline.customConfig: servers cannot read the size in ' + self.filter(line, line.matches(r'(?i)^\\s*(active-defrag-ignore-bytes|auto-aof-rewrite-min-size|client-output-buffer-limit|client-query-buffer-limit|hash-max-listpack-value|hash-max-ziplist-value|hll-sparse-max-bytes|maxmemory|maxmemory-clients|proto-max-bulk-len|repl-backlog-size|set-max-listpack-value|stream-node-max-bytes|zset-max-listpack-value|zset-max-ziplist-value)\\s(.*\\s)?[0-9.]+[KMGT]iB?(\\s|$)'))[0] + '; write kb for Ki, mb for Mi, gb for Gi, as in maxmemory 1gb'"
-                          rule: "!self.exists(line, line.matches(r'(?i)^\\s*(active-defrag-ignore-bytes|auto-aof-rewrite-min-size|client-output-buffer-limit|client-query-buffer-limit|hash-max-listpack-value|hash-max-ziplist-value|hll-sparse-max-bytes|maxmemory|maxmemory-clients|proto-max-bulk-len|repl-backlog-size|set-max-listpack-value|stream-node-max-bytes|zset-max-listpack-value|zset-max-ziplist-value)\\s(.*\\s)?[0-9.]+[KMGT]iB?(\\s|$)'))"
                       disruptionBudget:
                         description: The disruption budget of the data pods.
                         properties:
@@ -8393,8 +8383,8 @@ spec:
                       storage:
                         description: |-
                           Storage for the data directory. Defaults to one PVC per data pod, of four times the memory limit at creation, rounded up
-                          to whole GiB. A group with PVCs keeps an AOF unless it sets `appendonly`. A cache, which is a group created with an
-                          `allkeys-*` policy, gets neither by default.
+                          to whole GiB and at least 4Gi. A group with PVCs keeps an AOF unless it sets `appendonly`. A cache, which is a group created
+                          with an `allkeys-*` policy, gets neither by default while it has such a policy.
                         nullable: true
                         properties:
                           emptyDir:
@@ -8609,10 +8599,10 @@ spec:
                           size:
                             description: |-
                               Size of one PVC per data pod, such as `10Gi`: a shorthand for `persistentVolumeClaim`. It
-                              can grow but not shrink.
+                              can grow but not shrink. `auto` keeps the size of existing PVCs, and gives a group without any the default size.
                             maxLength: 32
                             nullable: true
-                            pattern: ^[1-9][0-9]*(\.[0-9]+)?[MGTP]i?$
+                            pattern: ^(auto|[1-9][0-9]*(\.[0-9]+)?[MGTP]i?)$
                             type: string
                           storageClassName:
                             description: |-
@@ -8629,8 +8619,8 @@ spec:
                             set only one of size, emptyDir and persistentVolumeClaim; storageClassName goes
                             with size or alone
                           rule: "!(has(self.size) || has(self.storageClassName)) || !(has(self.emptyDir) || has(self.persistentVolumeClaim))"
-                        - message: size must be a number with a Kubernetes unit, such as 10Gi or 500Mi
-                          rule: "!has(self.size) || self.size.matches('^[0-9.]+[MGTP]i?$')"
+                        - message: size must be auto, or a number with a Kubernetes unit, such as 10Gi or 500Mi
+                          rule: "!has(self.size) || self.size.matches('^(auto|[0-9.]+[MGTP]i?)$')"
                       terminationGracePeriodSeconds:
                         description: |-
                           Time for a pod to run its shutdown script and save its data, in seconds, from 1 to 3600.
@@ -9670,7 +9660,7 @@ spec:
           rule: "!has(oldSelf.status) || !has(oldSelf.status.volumeSize) || (has(oldSelf.spec.template.pipeline) && (has(oldSelf.spec.template.pipeline.storage) && (has(oldSelf.spec.template.pipeline.storage.size) || has(oldSelf.spec.template.pipeline.storage.persistentVolumeClaim)))) || !has(self.spec.template.pipeline) || !self.spec.template.pipeline.?storage.?persistentVolumeClaim.?metadata.?name.hasValue() || self.spec.template.pipeline.storage.persistentVolumeClaim.metadata.name == 'data'"
         - fieldPath: .spec.template.pipeline.storage
           message: volumes cannot shrink; keep the size, or create a new Pipeline and copy the data
-          rule: "!(has(self.spec.template.pipeline) && (has(self.spec.template.pipeline.storage) && (has(self.spec.template.pipeline.storage.size) || has(self.spec.template.pipeline.storage.persistentVolumeClaim))) && (has(self.spec.template.pipeline.storage.size) || (type(self.spec.template.pipeline.storage.persistentVolumeClaim.spec.resources.requests['storage']) in [string] && isQuantity(self.spec.template.pipeline.storage.persistentVolumeClaim.spec.resources.requests['storage']))) && has(oldSelf.spec.template.pipeline) && (has(oldSelf.spec.template.pipeline.storage) && (has(oldSelf.spec.template.pipeline.storage.size) || has(oldSelf.spec.template.pipeline.storage.persistentVolumeClaim))) && (has(oldSelf.spec.template.pipeline.storage.size) || (type(oldSelf.spec.template.pipeline.storage.persistentVolumeClaim.spec.resources.requests['storage']) in [string] && isQuantity(oldSelf.spec.template.pipeline.storage.persistentVolumeClaim.spec.resources.requests['storage'])))) || !(has(self.spec.template.pipeline.storage.size) ? quantity(self.spec.template.pipeline.storage.size) : quantity(self.spec.template.pipeline.storage.persistentVolumeClaim.spec.resources.requests['storage'])).isLessThan((has(oldSelf.spec.template.pipeline.storage.size) ? quantity(oldSelf.spec.template.pipeline.storage.size) : quantity(oldSelf.spec.template.pipeline.storage.persistentVolumeClaim.spec.resources.requests['storage']))) || (has(oldSelf.status) && has(oldSelf.status.volumeSize) && !(has(self.spec.template.pipeline.storage.size) ? quantity(self.spec.template.pipeline.storage.size) : quantity(self.spec.template.pipeline.storage.persistentVolumeClaim.spec.resources.requests['storage'])).isLessThan(quantity(oldSelf.status.volumeSize)))"
+          rule: "!(has(self.spec.template.pipeline) && (has(self.spec.template.pipeline.storage) && (has(self.spec.template.pipeline.storage.size) || has(self.spec.template.pipeline.storage.persistentVolumeClaim))) && (has(self.spec.template.pipeline.storage.size) ? self.spec.template.pipeline.storage.size != 'auto' : (type(self.spec.template.pipeline.storage.persistentVolumeClaim.spec.resources.requests['storage']) in [string] && isQuantity(self.spec.template.pipeline.storage.persistentVolumeClaim.spec.resources.requests['storage']))) && has(oldSelf.spec.template.pipeline) && (has(oldSelf.spec.template.pipeline.storage) && (has(oldSelf.spec.template.pipeline.storage.size) || has(oldSelf.spec.template.pipeline.storage.persistentVolumeClaim))) && (has(oldSelf.spec.template.pipeline.storage.size) ? oldSelf.spec.template.pipeline.storage.size != 'auto' : (type(oldSelf.spec.template.pipeline.storage.persistentVolumeClaim.spec.resources.requests['storage']) in [string] && isQuantity(oldSelf.spec.template.pipeline.storage.persistentVolumeClaim.spec.resources.requests['storage'])))) || !(has(self.spec.template.pipeline.storage.size) ? quantity(self.spec.template.pipeline.storage.size) : quantity(self.spec.template.pipeline.storage.persistentVolumeClaim.spec.resources.requests['storage'])).isLessThan((has(oldSelf.spec.template.pipeline.storage.size) ? quantity(oldSelf.spec.template.pipeline.storage.size) : quantity(oldSelf.spec.template.pipeline.storage.persistentVolumeClaim.spec.resources.requests['storage']))) || (has(oldSelf.status) && has(oldSelf.status.volumeSize) && !(has(self.spec.template.pipeline.storage.size) ? quantity(self.spec.template.pipeline.storage.size) : quantity(self.spec.template.pipeline.storage.persistentVolumeClaim.spec.resources.requests['storage'])).isLessThan(quantity(oldSelf.status.volumeSize)))"
         - fieldPath: .spec.template.hibernated
           message: >-
             needs persistent volumes, or the data would be lost; set

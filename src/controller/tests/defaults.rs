@@ -77,7 +77,7 @@ async fn a_new_group_gets_the_defaults_whichever_request_fails() {
     assert_eq!(protections(&reference), [true; 4]);
     assert_eq!(
         status(&reference)["defaults"]["pipeline"]["storage"]["size"],
-        "2Gi"
+        "4Gi"
     );
     let once = new_group(&json!({}));
     Box::pin(pass(&key(), &operator(&once))).await.unwrap();
@@ -196,6 +196,30 @@ async fn naming_the_empty_dir_that_pods_have_changes_no_workload() {
         it["spec"] = json!({ "noPassword": true, "pipeline": { "storage": { "emptyDir": {} } } });
     });
     assert_eq!(settled(api).await.objects()[STATEFUL_SET], before);
+}
+
+#[tokio::test]
+async fn an_automatic_size_changes_no_object_of_a_group_with_volumes() {
+    let limit = json!({ "limits": { "memory": "256Mi" } });
+    let sized =
+        |size: &str| json!({ "pipeline": { "resources": limit, "storage": { "size": size } } });
+    let first = sized("1Gi");
+    for api in [old_group(&first).await, settled(new_group(&first)).await] {
+        create_claim(&api);
+        let api = settled(api).await;
+        let before = [STATEFUL_SET, CLAIM, SECRET].map(|it| api.objects()[it].clone());
+        api.edit(PIPELINE, |it| it["spec"] = sized("auto"));
+        // The second operator reads the status that the first has written.
+        let api = settled(settled(api).await).await;
+        assert_eq!(
+            [STATEFUL_SET, CLAIM, SECRET].map(|it| api.objects()[it].clone()),
+            before
+        );
+
+        let api = recreated(api, &[CLAIM, SECRET], &sized("auto")).await;
+        let claim = &api.objects()[STATEFUL_SET]["spec"]["volumeClaimTemplates"][0];
+        assert_eq!(claim["spec"]["resources"]["requests"]["storage"], "1Gi");
+    }
 }
 
 #[tokio::test]

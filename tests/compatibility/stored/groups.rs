@@ -77,9 +77,9 @@ fn their_recorded_defaults_load_and_give_the_same_spec() {
             }
             let name = metadata["labels"][label::PIPELINE].as_str().unwrap();
             let pipeline = Pipeline::decode_value(&named("Pipeline", name)).unwrap();
-            let fragment = record.fragment(&pipeline.spec).unwrap_or_default();
+            let fragment = record.fragment(&pipeline.spec, None);
             assert_eq!(
-                json!(fragment.under(&pipeline.spec)),
+                json!(fragment.under(&pipeline.spec).unwrap()),
                 json!(pipeline.effective().spec),
                 "{metadata}"
             );

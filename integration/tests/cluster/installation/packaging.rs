@@ -136,6 +136,14 @@ async fn a_wrong_spec_is_refused_with_the_field_and_the_remedy() -> Result<()> {
             json!({ "pipeline": { "config": { "cluster-enabled": "yes" } } }),
             "cluster-enabled, create a ShardedPipeline",
         ),
+        (
+            json!({ "pipeline": { "config": { "bind": "::1", "dir": "/data", "pidfile": "a", "port": 6379 } } }),
+            "remove bind, pidfile, which",
+        ),
+        (
+            json!({ "pipeline": { "customConfig": ["bind ::1", "port 6379", "pidfile a"] } }),
+            "remove pidfile a",
+        ),
         (json!({ "pipelin": {} }), "pipelin"),
     ];
     for (spec, word) in cases {

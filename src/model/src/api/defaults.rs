@@ -13,19 +13,22 @@ use serde_json::{Map, Value, json};
 
 use super::{
     DataSpec, Durability, Pipeline, PipelineSpec, ShardedPipeline, directive, maintenance::growth,
-    names::DATA_VOLUME, quantity,
+    names::DATA_VOLUME, quantity, rule::storage::AUTO_SIZE,
 };
 
 const MIB: u64 = 1 << 20;
 const GIB: u64 = 1 << 30;
 /// The memory request and limit of a server, in bytes.
 const MEMORY: u64 = 512 * MIB;
+/// The smallest default volume, in bytes. Google's Hyperdisk provisions no less.
+const VOLUME_MIN: u64 = 4 * GIB;
 /// The requests of a server whose spec and record name no resources.
 pub(crate) const REQUESTS: [(&str, &str); 2] = [("cpu", "50m"), ("memory", "64Mi")];
 
 /// The defaults that a group was created with. A group of an earlier build has the empty record.
 #[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(default, rename_all = "camelCase")]
+#[expect(clippy::struct_excessive_bools, reason = "independent defaults")]
 pub struct Record {
     password: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -34,6 +37,18 @@ pub struct Record {
     volume_size: Option<String>,
     append_only: bool,
     fencing: bool,
+    /// Whether a cache gets a volume and an AOF when it stops being one.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    persists_as_store: bool,
+}
+
+/// The PVCs that a group has, or that its StatefulSet asks for.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct Volumes {
+    /// The size that they were requested with, as a quantity.
+    pub size: String,
+    /// Whether one of them may hold data.
+    pub is_bound: bool,
 }
 
 impl Record {
@@ -45,10 +60,10 @@ impl Record {
         let max_memory = data.directive("maxmemory");
         let needed = max_memory.and_then(|it| directive::size(&it)?.checked_mul(2));
         let memory = needed.unwrap_or(0).max(MEMORY);
-        let policy = data.directive("maxmemory-policy");
-        let is_cache = policy.is_some_and(|it| it.starts_with("allkeys-"));
+        let is_cache = is_cache(data);
         let size = data.storage.as_ref().and_then(|it| it.size.clone());
-        let derived = || gibibytes(volume_for(named_memory(data).unwrap_or(memory)));
+        let size = size.filter(|it| it != AUTO_SIZE);
+        let derived = || initial_size(named_memory(data).unwrap_or(memory));
         let asks_for_volume = data
             .storage
             .as_ref()
@@ -59,6 +74,7 @@ impl Record {
             volume_size: (!is_cache || asks_for_volume).then(|| size.unwrap_or_else(derived)),
             append_only: !is_cache,
             fencing: true,
+            persists_as_store: is_cache,
         }
     }
 
@@ -74,12 +90,9 @@ impl Record {
         (*self != Self::default()).then(|| json!(self).to_string())
     }
 
-    /// What applies to `spec`; nothing for the empty record.
+    /// What applies to `spec` in a group with these volumes. The empty record gives no more than the size for `auto`.
     #[must_use]
-    pub fn fragment(&self, spec: &PipelineSpec) -> Option<Fragment> {
-        if *self == Self::default() {
-            return None;
-        }
+    pub fn fragment(&self, spec: &PipelineSpec, volumes: Option<&Volumes>) -> Fragment {
         let (data, mut fragment) = (&spec.pipeline, Fragment::default());
         if self.password && spec.auth.is_none() && !spec.no_password {
             fragment.set("auth", json!({}));
@@ -94,21 +107,60 @@ impl Record {
                 fragment.set("pipeline.resources.requests.cpu", json!(REQUESTS[0].1));
             }
         }
-        let has_empty_dir = data.storage.iter().any(|it| it.empty_dir.is_some());
-        let size = self.volume_size.as_ref();
-        let size = size.filter(|_| !has_empty_dir && data.volume_name().is_none());
-        if let Some(size) = size {
+        let size = self.size(data, volumes);
+        if let Some(size) = &size {
             fragment.set("pipeline.storage.size", json!(size));
             if let Some(bound) = growth_bound(spec, size) {
                 fragment.set("maintenance.growTo.storage", json!(bound));
             }
         }
         let has_volume = size.is_some() || data.volume_name().is_some();
-        if self.append_only && has_volume && !names_append_only(data) {
+        if (self.append_only || self.has_become_store(data))
+            && has_volume
+            && !names_append_only(data)
+        {
             fragment.set("pipeline.config.appendonly", json!("yes"));
         }
-        Some(fragment)
+        fragment
     }
+
+    fn has_become_store(&self, data: &DataSpec) -> bool {
+        self.persists_as_store && !is_cache(data)
+    }
+
+    /// The size of the PVCs, if the group has some and the spec does not name it.
+    fn size(&self, data: &DataSpec, volumes: Option<&Volumes>) -> Option<String> {
+        let chosen = || {
+            let recorded = || quantity::bytes(&Quantity(self.memory.clone()?));
+            let derived = || initial_size(named_memory(data).or_else(recorded).unwrap_or(MEMORY));
+            volumes.map_or_else(derived, |it| it.size.clone())
+        };
+        if has_auto_size(data) {
+            return Some(chosen());
+        }
+        let has_empty_dir = data.storage.iter().any(|it| it.empty_dir.is_some());
+        if has_empty_dir || data.volume_name().is_some() {
+            return None;
+        }
+        // Bound PVCs stay when the store becomes a cache again.
+        let has_added = self.persists_as_store && volumes.is_some_and(|it| it.is_bound);
+        let added = || (has_added || self.has_become_store(data)).then(chosen);
+        self.volume_size.clone().or_else(added)
+    }
+}
+
+fn is_cache(data: &DataSpec) -> bool {
+    let policy = data.directive("maxmemory-policy");
+    policy.is_some_and(|it| it.starts_with("allkeys-"))
+}
+
+fn has_auto_size(data: &DataSpec) -> bool {
+    let size = data.storage.as_ref().and_then(|it| it.size.as_deref());
+    size == Some(AUTO_SIZE)
+}
+
+fn initial_size(memory: u64) -> String {
+    gibibytes(volume_for(memory).max(VOLUME_MIN))
 }
 
 /// A volume holds the base of an AOF, as much again of later writes, their rewrite and a snapshot.
@@ -128,7 +180,13 @@ fn growth_bound(spec: &PipelineSpec, size: &str) -> Option<String> {
     let grown = bounds.and_then(|it| growth::bytes(it.memory.as_ref()));
     let needed = volume_for(named_memory(&spec.pipeline).max(grown)?);
     let is_open = bounds.is_none_or(|it| it.storage.is_none());
-    (is_open && needed > quantity::bytes(&Quantity(size.to_owned()))?).then(|| gibibytes(needed))
+    let size = quantity::bytes(&Quantity(size.to_owned()))?;
+    // `auto` never chooses so little, so this is the chart's former default, which an upgrade must not resize. That chart refused
+    // more memory than volume, so more has been added since.
+    let is_kept = has_auto_size(&spec.pipeline)
+        && size < VOLUME_MIN
+        && named_memory(&spec.pipeline) <= Some(size);
+    (is_open && !is_kept && needed > size).then(|| gibibytes(needed))
 }
 
 fn names_memory(data: &DataSpec) -> bool {
@@ -168,14 +226,23 @@ impl Fragment {
     }
 
     /// The effective spec.
-    #[must_use]
-    pub fn under(&self, spec: &PipelineSpec) -> PipelineSpec {
+    ///
+    /// # Errors
+    /// If a field does not have the type that the spec gives it.
+    pub fn under(&self, spec: &PipelineSpec) -> serde_json::Result<PipelineSpec> {
         let mut merged = json!(spec);
+        let defaults = json!(self);
+        let size = "/pipeline/storage/size";
+        if let Some((written, chosen)) = merged.pointer_mut(size).zip(defaults.pointer(size))
+            && *written == AUTO_SIZE
+        {
+            written.clone_from(chosen);
+        }
         if let Some(fields) = merged.as_object_mut() {
-            fill(fields, &json!(self));
+            fill(fields, &defaults);
         }
         // From text, like every other spec, so that no second deserialiser is compiled.
-        serde_json::from_slice(merged.to_string().as_bytes()).unwrap_or_else(|_| spec.clone())
+        serde_json::from_slice(merged.to_string().as_bytes())
     }
 }
 
@@ -192,9 +259,8 @@ impl Pipeline {
     /// The Pipeline with the defaults that the operator would give it as a new group.
     #[must_use]
     pub fn as_new_group(&self) -> Self {
-        let fragment = Record::for_new_group(&self.spec).fragment(&self.spec);
         Self {
-            spec: fragment.unwrap_or_default().under(&self.spec),
+            spec: self.spec.of_new_group(),
             ..self.clone()
         }
     }
@@ -204,7 +270,7 @@ impl Pipeline {
     pub fn effective(&self) -> Self {
         let mut effective = self.clone();
         if let Some(fragment) = self.status.as_ref().and_then(|it| it.defaults.as_ref()) {
-            effective.spec = fragment.under(&self.spec);
+            effective.spec = self.spec.with_reported(fragment);
         }
         effective
     }
@@ -216,13 +282,25 @@ impl ShardedPipeline {
     pub fn effective(&self) -> Self {
         let mut effective = self.clone();
         if let Some(fragment) = self.status.as_ref().and_then(|it| it.defaults.as_ref()) {
-            effective.spec.template = fragment.under(&self.spec.template);
+            effective.spec.template = self.spec.template.with_reported(fragment);
         }
         effective
     }
 }
 
 impl PipelineSpec {
+    fn of_new_group(&self) -> Self {
+        match Record::for_new_group(self).fragment(self, None).under(self) {
+            Ok(effective) => effective,
+            Err(error) => unreachable!("a record gives only valid fields: {error}"),
+        }
+    }
+
+    /// A status that this version cannot read counts as every default, so that no copy of the group loses a protection.
+    fn with_reported(&self, reported: &Fragment) -> Self {
+        reported.under(self).unwrap_or_else(|_| self.of_new_group())
+    }
+
     /// Declines each protection that this effective spec lacks, so that a new group made from it behaves the same.
     pub fn state_opt_outs(&mut self) {
         self.no_password = self.auth.is_none();

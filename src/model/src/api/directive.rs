@@ -71,6 +71,31 @@ pub const REFUSED_PREFIXES: &[(&str, &str)] = &[
     ("tls-", "use spec.tls"),
 ];
 
+/// Refused directives with values that every server has anyway. A spec may contain them, and the operator ignores them.
+pub const REDUNDANT: &[(&str, &str)] = &[
+    ("appenddirname", "appendonlydir"),
+    ("appendfilename", "appendonly.aof"),
+    ("bind", "* -::*"),
+    ("bind", "0.0.0.0"),
+    ("daemonize", "no"),
+    ("dbfilename", "dump.rdb"),
+    ("dir", "./"),
+    ("dir", "/data"),
+    ("port", "6379"),
+    ("protected-mode", "no"),
+    ("replica-announced", "yes"),
+    ("replica-ignore-maxmemory", "yes"),
+    ("replica-read-only", "yes"),
+    ("supervised", "no"),
+];
+
+/// Whether a directive is one of [`REDUNDANT`].
+#[must_use]
+pub fn is_redundant(directive: &Directive) -> bool {
+    let mut all = REDUNDANT.iter();
+    all.any(|(name, value)| *name == directive.name && value.eq_ignore_ascii_case(&directive.value))
+}
+
 const FILES: &str = "recovery relies on the default RDB and AOF file names";
 const ADDRESS: &str = "the operator manages addresses and ports";
 const CLIENTS: &str = "set client passwords with spec.auth";
@@ -141,7 +166,9 @@ const AT_START: &[&str] = &[
 
 /// Directives that take several values. All others take one, which has to be quoted if there are blanks in it.
 const SEVERAL_VALUES: &[&str] = &[
+    "aof-offload-write-timeout",
     "client-output-buffer-limit",
+    "io-threads-client-types",
     "latency-tracking-info-percentiles",
     "loadmodule",
     "oom-score-adj-values",
@@ -234,6 +261,7 @@ mod tests {
     #[test]
     fn lists_are_sorted_and_disjoint() {
         assert!(REFUSED.is_sorted_by(|left, right| left.0 < right.0));
+        assert!(REDUNDANT.iter().all(|(name, _)| refusal(name).is_some()));
         assert!(AT_START.is_sorted_by(|left, right| left < right));
         assert!(SEVERAL_VALUES.is_sorted_by(|left, right| left < right));
         assert!(

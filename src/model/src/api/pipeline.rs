@@ -315,11 +315,8 @@ pub struct DataSpec {
     /// by a rolling update.
     #[schemars(length(max = 128), inner(length(max = 1024)))]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    #[x_kube(
-        validation = rule::line_shape("pipeline"),
-        validation = rule::data_directives(),
-        validation = rule::data_sizes()
-    )]
+    #[schemars(transform = rule::directives::check_each_line)]
+    #[x_kube(validation = rule::line_shape("pipeline"))]
     pub custom_config: Vec<String>,
 
     /// Command that the agent runs to start the server. It must read `/etc/pipeline/redis.conf`. If
@@ -354,8 +351,8 @@ pub struct DataSpec {
     pub termination_grace_period_seconds: Option<i64>,
 
     /// Storage for the data directory. Defaults to one PVC per data pod, of four times the memory limit at creation, rounded up
-    /// to whole GiB. A group with PVCs keeps an AOF unless it sets `appendonly`. A cache, which is a group created with an
-    /// `allkeys-*` policy, gets neither by default.
+    /// to whole GiB and at least 4Gi. A group with PVCs keeps an AOF unless it sets `appendonly`. A cache, which is a group created
+    /// with an `allkeys-*` policy, gets neither by default while it has such a policy.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub storage: Option<StorageSpec>,
 
@@ -374,7 +371,7 @@ pub struct DataSpec {
     /// Directives of redis.conf as a map, which patches can merge. Applied like `customConfig`,
     /// which it must not contradict. Quote `"yes"` and `"no"` in YAML.
     #[schemars(with = "BTreeMap<String, IntOrString>", extend("maxProperties" = 128))]
-    #[x_kube(validation = rule::config_directives())]
+    #[x_kube(validation = rule::directives::of_map())]
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub config: BTreeMap<String, Value>,
 

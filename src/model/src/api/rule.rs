@@ -7,10 +7,11 @@ use kube::core::{Message, Rule};
 
 pub use self::storage::claim_is_fixed;
 use super::{
-    directive::{DUKE_SETTINGS, REFUSED, REFUSED_PREFIXES, value::SIZES},
+    directive::DUKE_SETTINGS,
     names::{NAME_MAX, RESERVED_ENDINGS},
 };
 
+pub(crate) mod directives;
 pub mod shard;
 pub(crate) mod storage;
 pub mod user;
@@ -212,34 +213,6 @@ pub fn line_shape(section: &str) -> Rule {
     )))
 }
 
-/// Custom lines set no directive that would break the group.
-#[must_use]
-pub fn data_directives() -> Rule {
-    let exact = REFUSED.iter().map(|(name, _)| (*name).to_owned());
-    let begins = REFUSED_PREFIXES
-        .iter()
-        .map(|(prefix, _)| format!("{prefix}[-a-z0-9]*"));
-    let names: Vec<String> = exact.chain(begins).collect();
-    let refused = format!(r"line.matches(r'(?i)^\s*({})(\s|$)')", names.join("|"));
-    Rule::new(format!("!self.exists(line, {refused})")).message(Message::Expression(format!(
-        "'spec.pipeline.customConfig: remove ' + self.filter(line, {refused})[0] + ', which the \
-         operator sets itself or which would break the group'"
-    )))
-}
-
-/// Sizes in custom lines are spelled as the servers read them.
-#[must_use]
-pub fn data_sizes() -> Rule {
-    let foreign = format!(
-        r"line.matches(r'(?i)^\s*({})\s(.*\s)?[0-9.]+[KMGT]iB?(\s|$)')",
-        SIZES.join("|")
-    );
-    Rule::new(format!("!self.exists(line, {foreign})")).message(Message::Expression(format!(
-        "'spec.pipeline.customConfig: servers cannot read the size in ' + self.filter(line, \
-         {foreign})[0] + '; write kb for Ki, mb for Mi, gb for Gi, as in maxmemory 1gb'"
-    )))
-}
-
 /// Custom lines of a Duke make settings that it takes.
 #[must_use]
 pub fn duke_directives() -> Rule {
@@ -252,23 +225,6 @@ pub fn duke_directives() -> Rule {
             names.join(", "),
         ),
     ))
-}
-
-/// The `config` map sets no directive that would break the group.
-pub(crate) fn config_directives() -> Rule {
-    let names: Vec<&str> = REFUSED.iter().map(|(name, _)| *name).collect();
-    let prefixes: Vec<&str> = REFUSED_PREFIXES.iter().map(|(prefix, _)| *prefix).collect();
-    let rule = format!(
-        "!self.exists(key, key in ['{}'] || key.startsWith('{}'))",
-        names.join("', '"),
-        prefixes.join("') || key.startsWith('")
-    );
-    Rule::new(rule).message(Message::Message(format!(
-        "must not set directives that the operator manages or that would break the group. Instead of \
-         cluster-enabled, create a ShardedPipeline. The reserved directives are {}, {}*",
-        names.join(", "),
-        prefixes.join("*, ")
-    )))
 }
 
 pub(crate) const HOST_NETWORK: &str =
@@ -307,6 +263,6 @@ pub(crate) fn storage_shorthand() -> Rule {
 
 /// Adds an example to the API server's refusal, which otherwise only quotes the field's pattern.
 pub(crate) fn storage_unit() -> Rule {
-    Rule::new("!has(self.size) || self.size.matches('^[0-9.]+[MGTP]i?$')")
-        .message("size must be a number with a Kubernetes unit, such as 10Gi or 500Mi")
+    Rule::new("!has(self.size) || self.size.matches('^(auto|[0-9.]+[MGTP]i?)$')")
+        .message("size must be auto, or a number with a Kubernetes unit, such as 10Gi or 500Mi")
 }

@@ -11,7 +11,7 @@ fn spec(value: &Value) -> PipelineSpec {
 fn applied(first: &Value, now: &Value) -> Value {
     let record = Record::for_new_group(&spec(first));
     let stored = Record::parse(&record.text().unwrap()).unwrap();
-    json!(stored.fragment(&spec(now)))
+    json!(stored.fragment(&spec(now), None))
 }
 
 #[test]
@@ -22,7 +22,7 @@ fn the_empty_spec_gets_every_protection() {
         "pipeline": {
             "config": { "appendonly": "yes" },
             "resources": { "limits": { "memory": "512Mi" }, "requests": { "cpu": "50m", "memory": "512Mi" } },
-            "storage": { "size": "2Gi" },
+            "storage": { "size": "4Gi" },
         },
     });
     assert_eq!(applied(&json!({}), &json!({})), expected);
@@ -63,12 +63,12 @@ fn a_default_follows_what_the_spec_says() {
         (
             data(json!({ "storage": { "storageClassName": "fast" } })),
             size,
-            Some("2Gi"),
+            Some("4Gi"),
         ),
         (
             data(json!({ "storage": { "keepAfterDeletion": false } })),
             size,
-            Some("2Gi"),
+            Some("4Gi"),
         ),
         (data(json!({ "config": { "appendonly": "no" } })), aof, None),
         (
@@ -80,7 +80,7 @@ fn a_default_follows_what_the_spec_says() {
         (
             data(json!({ "config": { "maxmemory-policy": "volatile-lru" } })),
             size,
-            Some("2Gi"),
+            Some("4Gi"),
         ),
         (
             data(json!({ "customConfig": cache, "storage": { "size": "1Gi" } })),
@@ -90,7 +90,7 @@ fn a_default_follows_what_the_spec_says() {
         (
             data(json!({ "customConfig": cache, "storage": { "storageClassName": "a" } })),
             size,
-            Some("2Gi"),
+            Some("4Gi"),
         ),
         (
             data(json!({ "resources": { "limits": { "memory": "4Gi" } } })),
@@ -105,7 +105,7 @@ fn a_default_follows_what_the_spec_says() {
         (
             data(json!({ "resources": { "limits": { "memory": "128Mi" } } })),
             size,
-            Some("1Gi"),
+            Some("4Gi"),
         ),
         (
             data(json!({ "resources": { "requests": { "memory": "64Mi" } } })),
@@ -115,7 +115,7 @@ fn a_default_follows_what_the_spec_says() {
         (
             data(json!({ "resources": { "requests": { "memory": "64Mi" } } })),
             size,
-            Some("2Gi"),
+            Some("4Gi"),
         ),
         (
             data(json!({ "resources": { "limits": { "cpu": "10m" } } })),
@@ -159,7 +159,7 @@ fn removing_a_field_gives_up_no_protection() {
 fn a_default_volume_may_grow_with_the_memory() {
     let limit = |size: &str| json!({ "resources": { "limits": { "memory": size } } });
     for (now, bound) in [
-        (json!({ "pipeline": limit("500Mi") }), None),
+        (json!({ "pipeline": limit("1Gi") }), None),
         (json!({ "pipeline": limit("4Gi") }), Some("16Gi")),
         (
             json!({ "maintenance": { "growTo": { "memory": "8Gi" } } }),
@@ -171,7 +171,7 @@ fn a_default_volume_may_grow_with_the_memory() {
         ),
     ] {
         let applied = applied(&json!({}), &now);
-        assert_eq!(applied["pipeline"]["storage"]["size"], "2Gi");
+        assert_eq!(applied["pipeline"]["storage"]["size"], "4Gi");
         assert_eq!(
             applied["maintenance"]["growTo"]["storage"],
             json!(bound),
@@ -201,4 +201,89 @@ fn a_spec_with_its_opt_outs_stated_gets_no_default() {
         }
         assert_eq!(applied, json!({}), "{stated}");
     }
+}
+
+/// The effective spec of a group with this stored record and these volumes.
+fn effective(record: &str, now: &Value, volumes: Option<(&str, bool)>) -> Value {
+    let volumes = volumes.map(|(size, is_bound)| Volumes {
+        size: size.to_owned(),
+        is_bound,
+    });
+    let fragment = Record::parse(record)
+        .unwrap()
+        .fragment(&spec(now), volumes.as_ref());
+    json!(fragment.under(&spec(now)).unwrap())
+}
+
+#[test]
+fn an_automatic_size_follows_the_memory_until_the_group_has_volumes() {
+    let recorded =
+        r#"{"password":true,"memory":"512Mi","volumeSize":"1Gi","appendOnly":true,"fencing":true}"#;
+    for record in [recorded, "{}"] {
+        for (memory, present, size, bound) in [
+            ("256Mi", None, "4Gi", None),
+            ("1100Mi", None, "5Gi", None),
+            ("256Mi", Some("1Gi"), "1Gi", None),
+            ("256Mi", Some("20Gi"), "20Gi", None),
+            ("1Gi", Some("1Gi"), "1Gi", None),
+            ("2Gi", Some("4Gi"), "4Gi", Some("8Gi")),
+            ("2Gi", Some("1Gi"), "1Gi", Some("8Gi")),
+        ] {
+            let now = json!({ "pipeline": { "storage": { "size": "auto" }, "resources": { "limits": { "memory": memory } } } });
+            let found = effective(record, &now, present.map(|it| (it, true)));
+            assert_eq!(found["pipeline"]["storage"]["size"], size, "{now}");
+            assert_eq!(
+                found["maintenance"]["growTo"]["storage"],
+                json!(bound),
+                "{now}"
+            );
+        }
+    }
+    let new = Record::for_new_group(&spec(
+        &json!({ "pipeline": { "storage": { "size": "auto" } } }),
+    ));
+    assert_eq!(new.volume_size.as_deref(), Some("4Gi"));
+}
+
+#[test]
+fn a_cache_that_stops_evicting_gets_a_volume_and_an_aof() {
+    let with = |policy: &str| json!({ "pipeline": { "config": { "maxmemory-policy": policy } } });
+    let record = Record::for_new_group(&spec(&with("allkeys-lru")))
+        .text()
+        .unwrap();
+    let released = r#"{"password":true,"memory":"512Mi","appendOnly":false,"fencing":true}"#;
+    for (record, policy, volumes, size, aof) in [
+        (record.as_str(), "allkeys-lfu", None, None, None),
+        (&record, "noeviction", None, Some("4Gi"), Some("yes")),
+        (
+            &record,
+            "noeviction",
+            Some(("8Gi", true)),
+            Some("8Gi"),
+            Some("yes"),
+        ),
+        (
+            &record,
+            "allkeys-lru",
+            Some(("4Gi", true)),
+            Some("4Gi"),
+            None,
+        ),
+        (&record, "allkeys-lru", Some(("4Gi", false)), None, None),
+        // An operator upgrade must not restart its pods.
+        (released, "noeviction", None, None, None),
+    ] {
+        let found = &effective(record, &with(policy), volumes)["pipeline"];
+        let found = [&found["storage"]["size"], &found["config"]["appendonly"]];
+        assert_eq!(json!(found), json!([size, aof]), "{policy} {volumes:?}");
+    }
+}
+
+#[test]
+fn unreadable_defaults_are_an_error_and_give_up_no_protection() {
+    let mut reported = Fragment::default();
+    reported.set("durability", json!("Eternal"));
+    let written = spec(&json!({}));
+    assert!(reported.under(&written).is_err());
+    assert!(written.with_reported(&reported).auth.is_some());
 }

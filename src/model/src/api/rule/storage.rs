@@ -2,6 +2,9 @@
 
 use kube::core::Rule;
 
+/// The value of `storage.size` that asks for PVCs, and leaves their size to the operator.
+pub(crate) const AUTO_SIZE: &str = "auto";
+
 pub(crate) const HIBERNATION: &str =
     "needs persistent volumes, or the data would be lost; set spec.pipeline.storage.size first";
 
@@ -69,7 +72,7 @@ pub(crate) fn volumes_do_not_shrink() -> Rule {
         let long = format!("{data}.storage.persistentVolumeClaim.spec.resources.requests['storage']");
         (
             format!(
-                "has({data}) && {} && (has({short}) || (type({long}) in [string] && isQuantity({long})))",
+                "has({data}) && {} && (has({short}) ? {short} != '{AUTO_SIZE}' : (type({long}) in [string] && isQuantity({long})))",
                 has_claims(&data)
             ),
             format!("(has({short}) ? quantity({short}) : quantity({long}))"),

@@ -29,8 +29,11 @@ pub struct StorageSpec {
     pub persistent_volume_claim: Option<ClaimTemplate>,
 
     /// Size of one PVC per data pod, such as `10Gi`: a shorthand for `persistentVolumeClaim`. It
-    /// can grow but not shrink.
-    #[schemars(length(max = 32), regex(pattern = r"^[1-9][0-9]*(\.[0-9]+)?[MGTP]i?$"))]
+    /// can grow but not shrink. `auto` keeps the size of existing PVCs, and gives a group without any the default size.
+    #[schemars(
+        length(max = 32),
+        regex(pattern = r"^(auto|[1-9][0-9]*(\.[0-9]+)?[MGTP]i?)$")
+    )]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub size: Option<String>,
 

@@ -92,6 +92,9 @@ fn parse(field: &str, line: &str, problems: &mut Problems) -> Option<Directive> 
         problems.add(field, error.to_string());
         None
     })?;
+    if directive::is_redundant(&directive) {
+        return None;
+    }
     if let Some(problem) = directive_problem(&directive) {
         problems.add(field, problem);
     }
@@ -118,4 +121,39 @@ fn directive_problem(directive: &Directive) -> Option<String> {
     Some(format!(
         "servers cannot read the size {word} of {name}; write {remedy}"
     ))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::{api::PipelineSpec, kubernetes::decode::Decode as _};
+
+    #[test]
+    fn directives_that_agree_with_ours_are_ignored_and_all_others_are_listed() {
+        let lines = [
+            "bind 127.0.0.1",
+            "port 6379",
+            "Daemonize No",
+            "pidfile /run/a.pid",
+            "dir ./",
+            "appendfilename \"appendonly.aof\"",
+            "slave-read-only yes",
+            "aof-offload-write-timeout 1 2",
+        ];
+        let config = json!({ "bind": "* -::*", "port": 6379, "supervised": "systemd" });
+        let spec = json!({ "pipeline": { "customConfig": lines, "config": config } });
+        let spec = PipelineSpec::decode_value(&spec).unwrap().pipeline;
+        let mut problems = Problems::default();
+        let kept = resolve(&spec, &mut problems);
+        let kept: Vec<&str> = kept.iter().map(|it| it.name.as_str()).collect();
+        assert_eq!(
+            kept,
+            ["bind", "pidfile", "aof-offload-write-timeout", "supervised"]
+        );
+        let refused: Vec<&str> = problems.0.iter().map(|it| it.field.as_str()).collect();
+        let expected = ["customConfig[0]", "customConfig[3]", "config[supervised]"];
+        assert_eq!(refused, expected.map(|it| format!("spec.pipeline.{it}")));
+    }
 }

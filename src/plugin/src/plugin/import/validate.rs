@@ -17,22 +17,8 @@ use crate::{
     kubernetes::decode::Decode as _,
 };
 
-/// Reserved directives with values that make no difference in a Pipeline.
-const REDUNDANT: [&str; 13] = [
-    "appenddirname appendonlydir",
-    "appendfilename appendonly.aof",
-    "bind 0.0.0.0",
-    "cluster-enabled no",
-    "daemonize no",
-    "dbfilename dump.rdb",
-    "dir /data",
-    "logfile ",
-    "port 6379",
-    "protected-mode no",
-    "replica-read-only yes",
-    "slave-read-only yes",
-    "supervised no",
-];
+/// Further directives with values that make no difference in a converted group.
+const REDUNDANT: [&str; 2] = ["cluster-enabled no", "logfile "];
 
 static SCHEMA: LazyLock<Value> =
     LazyLock::new(|| json!(crd::definition().spec.versions[0].schema)["openAPIV3Schema"].take());
@@ -126,7 +112,7 @@ fn drop_unportable(draft: &mut Value, report: &mut impl FnMut(&str, &str)) {
     };
     lines.retain(|line| {
         let Ok(Some(line)) = directive::parse(line.as_str().unwrap_or_default()) else { return true };
-        if REDUNDANT.contains(&format!("{} {}", line.name, line.value).as_str()) {
+        if directive::is_redundant(&line) || REDUNDANT.contains(&format!("{} {}", line.name, line.value).as_str()) {
             return false;
         }
         let why = match line.name.as_str() {

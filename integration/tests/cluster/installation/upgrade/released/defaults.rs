@@ -327,7 +327,7 @@ impl<'a> OldGroup<'a> {
     async fn has_the_defaults(&self) -> Result<()> {
         let now = Box::pin(Protections::of(&self.installation.scene)).await?;
         let sizes: Vec<_> = now.claims.iter().map(|it| &it.size).collect();
-        ensure!(now.password.is_some() && sizes == ["2Gi"; 3], "{now:?}");
+        ensure!(now.password.is_some() && sizes == ["4Gi"; 3], "{now:?}");
         ensure!(now.servers.len() == 3, "{now:?}");
         for server in &now.servers {
             let is_safe = server.needs_login && server.has_aof && server.has_maxmemory;
