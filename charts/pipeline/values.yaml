@@ -6,7 +6,7 @@ size: single
 # shards: 3
 # spreadMasters: true
 
-# Memory request and limit of each server. The data gets 66% of 256Mi, 75% of 512Mi and 80% from 1Gi.
+# Memory request and limit of each server. The data gets 66% of 256Mi, 75% of 512Mi and 80% from 1Gi. unlimited sets no limit.
 memory: 256Mi
 
 # store: rejects writes when memory is full, and logs each write to the volume.
@@ -16,8 +16,8 @@ mode: store
 # A PVC for each server. It can be added and enlarged later, but not removed.
 volume:
   enabled: true
-  # At least as large as memory.
-  size: 1Gi
+  # auto: four times the memory and at least 4Gi for new PVCs, while existing ones keep their size. Or a size such as 10Gi.
+  size: auto
   # Defaults to the cluster's default class.
   storageClassName: ""
 
@@ -26,6 +26,10 @@ password:
   # A Secret with the password. By default, the operator generates one.
   existingSecret: ""
   key: password
+
+# Encrypts all traffic, with a generated CA unless spec.tls names a certificate. Clients connect to port 6380.
+tls:
+  enabled: false
 
 # The group's name. Defaults to the release's name, followed by the chart's alias if it has one. It cannot change.
 fullnameOverride: ""

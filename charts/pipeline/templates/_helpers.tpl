@@ -30,7 +30,7 @@ pipeline-{{ include "pipeline.name" . }}.{{ .Release.Namespace }}.svc
 {{- $_ := include "pipeline.name" . -}}
 {{- $spec := .Values.spec | default dict -}}
 {{- $keepsPlaintext := and (eq (($spec.tls).plaintext | toString) "Allowed") (eq (($spec.binding).tls | toString) "false") -}}
-{{- and (hasKey $spec "tls") (not $keepsPlaintext) | ternary 6380 6379 -}}
+{{- and (or (hasKey $spec "tls") (not (empty (.Values.tls).enabled))) (not $keepsPlaintext) | ternary 6380 6379 -}}
 {{- end -}}
 
 {{- define "pipeline.address" -}}

@@ -56,6 +56,16 @@ The paths of the values that set the spec, so that the operator's remedies can n
 {{- $_ := set $directives $name (toString $value) -}}
 {{- end -}}
 
+{{- /* A whole redis.conf, as from --set-file, has more lines of comments than the list may hold. */ -}}
+{{- $file := dig "pipeline" "customConfig" list $own -}}
+{{- if kindIs "string" $file -}}
+{{- $lines := list -}}
+{{- range regexSplit "[\r\n]+" (trimPrefix "\ufeff" $file) -1 -}}
+{{- if regexMatch "^\\s*[^#\\s]" . }}{{ $lines = append $lines (trim .) }}{{ end -}}
+{{- end -}}
+{{- $_ := set $own.pipeline "customConfig" $lines -}}
+{{- end -}}
+
 {{- $isSingle := eq .Values.size "single" -}}
 {{- /* The operator sets no limit if the spec has only a request. */ -}}
 {{- $isUnlimited := eq .Values.memory "unlimited" -}}
@@ -70,8 +80,11 @@ The paths of the values that set the spec, so that the operator's remedies can n
 {{- $hasVolume := or $storage.size $storage.persistentVolumeClaim -}}
 {{- if and .Values.volume.enabled (not (kindIs "map" $storage.emptyDir)) (not (kindIs "map" $storage.persistentVolumeClaim)) -}}
 {{- $size := .Values.volume.size -}}
-{{- if and (lt (include "pipeline.mebibytes" (list "volume.size" $size) | int64) $mebibytes) (not $storage.size) -}}
-{{- fail (printf "volume.size (%s) is smaller than memory (%s), so the volume could fill up. Raise it, preferably to twice the memory" $size $memory) -}}
+{{- /* The operator resolves auto, because only it sees the existing PVCs when Argo CD renders the chart. */ -}}
+{{- if and (ne $size "auto") (not $storage.size) -}}
+{{- if lt (include "pipeline.mebibytes" (list "volume.size" $size) | int64) $mebibytes -}}
+{{- fail (printf "volume.size (%s) is smaller than memory (%s), so the volume could fill up. Raise it, preferably to four times the memory" $size $memory) -}}
+{{- end -}}
 {{- end -}}
 {{- $_ := set $servers "storage" (dict "size" $size) -}}
 {{- with .Values.volume.storageClassName }}{{ $_ := set $servers.storage "storageClassName" . }}{{ end -}}
@@ -98,6 +111,8 @@ The paths of the values that set the spec, so that the operator's remedies can n
 {{- $_ := set $spec "noPassword" true -}}
 {{- end -}}
 {{- end -}}
+
+{{- if (.Values.tls).enabled }}{{ $_ := set $spec "tls" dict }}{{ end -}}
 
 {{- mergeOverwrite $spec $own | toYaml -}}
 {{- end -}}

@@ -7,7 +7,14 @@ in that error, and must not depend on the values.
 {{- $wanted := printf "%s %s" (include "pipeline.kind" .) (include "pipeline.name" .) -}}
 {{- with (lookup "v1" "ConfigMap" .Release.Namespace $guard).data -}}
 {{- if ne (printf "%s %s" .kind .name) $wanted -}}
-{{- fail (printf "these values would replace %s %s with an empty %s. Restore size and fullnameOverride. To discard the data instead, first run: kubectl delete configmap %s --namespace %s" .kind .name $wanted $guard $.Release.Namespace) -}}
+{{- /* The old PVCs keep the password and CA Secrets alive, whose names the new group may need. */ -}}
+{{- $owner := printf "^%s%s$" .name (eq .kind "Pipeline" | ternary "" "-s[0-9]+") -}}
+{{- $claims := list -}}
+{{- range (lookup "v1" "PersistentVolumeClaim" $.Release.Namespace "").items -}}
+{{- if regexMatch $owner (dig "labels" "kubernetes.lol/pipeline" "" .metadata) }}{{ $claims = append $claims (print "pvc/" .metadata.name) }}{{ end -}}
+{{- end -}}
+{{- $objects := concat (list (printf "%s.kubernetes.lol/%s" (lower .kind) .name)) $claims (list (print "configmap/" $guard)) -}}
+{{- fail (printf "these values would replace %s %s with an empty %s. Restore size and fullnameOverride. To discard the data instead, first run: kubectl delete --ignore-not-found --namespace %s %s" .kind .name $wanted $.Release.Namespace (join " " $objects)) -}}
 {{- end -}}
 {{- end -}}
 {{- $wave := dig "argocd.argoproj.io/sync-wave" "0" (.Values.annotations | default dict) | atoi -}}
@@ -21,7 +28,7 @@ metadata:
   annotations:
     kubernetes.io/description: >-
       Refuses an upgrade that would replace the group with an empty one.
-      To replace the group anyway, delete this ConfigMap first.
+      To discard the data instead, first delete the group, its PVCs and this ConfigMap.
     # Within one wave, Argo CD prunes before it applies.
     argocd.argoproj.io/sync-wave: {{ sub (min $wave 0) 1 | quote }}
 immutable: true

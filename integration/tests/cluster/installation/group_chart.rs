@@ -172,6 +172,26 @@ async fn helm_waits_for_shards_and_reports_their_invalid_spec() -> Result<()> {
     release.scene.close().await
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn the_command_in_the_refusal_finishes_a_switch_from_shards_to_one_pod() -> Result<()> {
+    let bed = Bed::get().await?;
+    let release = Release::new(&bed, "unsharded-chart", CHART).await?;
+    let sharded = "size=sharded,shards=1,spec.pipeline.replicas=2,spec.duke.replicas=1";
+    release.deploy(sharded).await?;
+    let Err(error) = release.deploy("size=single").await else {
+        bail!("Helm replaced the shards");
+    };
+    let message = format!("{error:#}");
+    let (_, advice) = message
+        .split_once("first run: kubectl ")
+        .with_context(|| message.clone())?;
+    let words = advice.lines().take(1).flat_map(str::split_whitespace);
+    bed.kubectl(&words.collect::<Vec<_>>()).await?;
+    release.deploy("size=single").await?;
+    release.scene.ready("shop", SETTLE).await?;
+    release.scene.close().await
+}
+
 /// The group among rendered manifests, once the API server and the operator have accepted it.
 async fn accepted(scene: &Scene, manifests: &str) -> Result<Value> {
     scene.validate(manifests).await?;

@@ -4,10 +4,11 @@
     /metadata/name: shop-redis
     /spec/auth: {}
     /spec/noPassword: null
+    /spec/tls: null
     /spec/duke: {replicas: 0}
     /spec/pipeline/replicas: 1
     /spec/pipeline/config: {appendonly: "yes", maxmemory-policy: noeviction}
-    /spec/pipeline/storage: {size: 1Gi}
+    /spec/pipeline/storage: {size: auto}
 - values: {size: replicated, mode: cache, memory: 4Gi, volume: {enabled: false}, password: {enabled: false}}
   fields:
     /spec/auth: null
@@ -23,8 +24,22 @@
     /spec/spreadMasters: false
     /spec/template/auth/secret: {name: login, keys: [redis]}
     /spec/template/tls: {}
+- values: {tls: {enabled: true}}
+  fields: {/spec/tls: {}}
+- values: {tls: {enabled: true}, spec: {tls: {secretName: mine}}}
+  fields: {/spec/tls: {secretName: mine}}
+- values: {memory: 8Gi}
+  fields: {/spec/pipeline/resources/limits: {memory: 8Gi}, /spec/pipeline/storage: {size: auto}}
+- values: {memory: unlimited, volume: {size: 10Gi}}
+  fields:
+    /spec/pipeline/resources: {requests: {cpu: 50m, memory: 256Mi}}
+    /spec/pipeline/storage: {size: 10Gi}
 
 # spec is merged over the rest.
+- values: {spec: {pipeline: {customConfig: "\uFEFF# Network\r\nport 6379\r\n\r\n  appendonly no\r\ndir ./\r\n"}}}
+  fields:
+    /spec/pipeline/customConfig: [port 6379, appendonly no, dir ./]
+    /spec/pipeline/config: {maxmemory-policy: noeviction}
 - values:
     size: replicated
     volume: {storageClassName: fast}
@@ -32,7 +47,7 @@
   fields:
     /spec/pipeline/replicas: 2
     /spec/pipeline/config: {appendonly: "yes"}
-    /spec/pipeline/storage: {size: 1Gi, storageClassName: fast, keepAfterDeletion: false}
+    /spec/pipeline/storage: {size: auto, storageClassName: fast, keepAfterDeletion: false}
 - values: {spec: {pipeline: {storage: {emptyDir: {}}}}}
   fields: {/spec/pipeline/storage: {emptyDir: {}}, /spec/pipeline/config/appendonly: null}
 - values: {volume: {enabled: false}, password: {enabled: false}, spec: {auth: {}, pipeline: {storage: {size: 2Gi}}}}
@@ -65,7 +80,7 @@
 - {values: {spec: {pipeline: {config: {maxmemory: 9007199254740993}}}}, refusal: put it in quotes}
 - {values: {shards: 3}, refusal: "need size: sharded"}
 - {values: {memory: 256m}, refusal: write a size in Mi or Gi}
-- {values: {memory: 1.5Gi}, refusal: volume.size (1Gi) is smaller than memory}
+- {values: {memory: 1.5Gi, volume: {size: 1Gi}}, refusal: volume.size (1Gi) is smaller than memory}
 - {values: {auth: {enabled: true}}, refusal: "'auth' not allowed"}
 - {values: {password: {enabled: false, existingSecret: login}}, refusal: password.enabled is false}
 - {values: {spec: {noPassword: true}}, refusal: set password.enabled to false}
