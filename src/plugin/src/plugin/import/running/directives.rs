@@ -13,9 +13,10 @@ use crate::{
 
 const BUFFERS: &str = "client-output-buffer-limit";
 /// The beginnings of directives about replication and the process, which the operator manages.
-const MANAGED: [&str; 14] = [
+const MANAGED: [&str; 16] = [
     "acl",
     "always-show-logo",
+    "forkless-",
     "loadmodule",
     "locale-",
     "logfile",
@@ -23,6 +24,7 @@ const MANAGED: [&str; 14] = [
     "min-replicas-",
     "min-slaves-",
     "oom-score-",
+    "preload-file",
     "proc-title-",
     "repl",
     "set-proc-title",

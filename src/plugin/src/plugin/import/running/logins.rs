@@ -55,13 +55,18 @@ impl<'a> User<'a> {
         })
     }
 
+    /// In Valkey 9.2, a role grants rights that the user's own rules do not show.
+    fn has_roles(&self) -> bool {
+        self.rules.split(' ').any(|it| it.starts_with("role="))
+    }
+
     /// Replication, Sentinel and exporters have users without keys.
     fn may_serve_applications(&self) -> bool {
         let has_keys = self.rules.contains('~') || self.rules.contains("allkeys");
         let is_internal = ["exporter", "replica", "sentinel"]
             .iter()
             .any(|it| self.name.contains(it));
-        has_keys || (self.rules.contains('&') && !is_internal)
+        has_keys || self.has_roles() || (self.rules.contains('&') && !is_internal)
     }
 }
 
@@ -208,7 +213,7 @@ impl Users {
     fn permissions(&self, job: &mut Conversion, user: &User<'_>) -> Result<String, &'static str> {
         let channels = if self.has_channel_rules { "" } else { " &*" };
         let rules = Some(format!("{}{channels}{}", user.rules, self.denials));
-        let rules = rules.filter(|it| !it.contains("db="));
+        let rules = rules.filter(|it| !it.contains("db=") && !user.has_roles());
         let permissions =
             rules.and_then(|it| acl::permissions(job, &format!("user {}", user.name), &it));
         permissions.ok_or(
