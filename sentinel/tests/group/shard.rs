@@ -220,14 +220,9 @@ fn a_failover_waits_for_the_step_and_then_takes_the_imported_slots() {
         &["ASKING"],
         &["SET", IMPORTED, "1"],
         &["CLUSTER", "SETSLOT", "8195", "STABLE"],
+        &["WAIT", "2", "0"],
     ] {
         client.ask(command).unwrap();
-    }
-    for replica in &shard.servers[1..] {
-        wait_for("the key is replicated", || {
-            ensure!(text(&run(replica, "DBSIZE")?) == "2");
-            Ok(())
-        });
     }
     shard.tell(&format!("DUKE SLOTS 2 {SLOTS} 8192-8200"));
     shard.dukes[0].restart();

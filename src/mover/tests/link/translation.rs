@@ -190,7 +190,13 @@ fn the_commands_that_valkey_lacks_are_named_until_the_statistics_are_reset() {
     let list = |server: &Server| server.query::<BTreeSet<String>>("COMMAND LIST").unwrap();
     let (theirs, ours) = (list(&source), list(&standby));
     let table = include_str!("../../src/link/commands.rs");
-    let table = table.split("const INTERNAL").next().unwrap();
+    let is_recent = ours.contains("delex");
+    let end = if is_recent {
+        "const INTERNAL"
+    } else {
+        "const VALKEY_9_2"
+    };
+    let table = table.split(end).next().unwrap();
     let listed: BTreeSet<&str> = table.split([' ', '"']).collect();
     for name in theirs.iter().filter(|it| !it.contains('|')) {
         assert_eq!(
