@@ -2,7 +2,10 @@
 
 use anyhow::{Result, ensure};
 
-use super::scene::{Application, Move, PASSWORD};
+use super::{
+    plain::INTERRUPT,
+    scene::{Application, Move, PASSWORD},
+};
 use crate::bed::Bed;
 
 /// Kills the command at the first line that no earlier run has printed. Prints `finished` if it succeeds without one.
@@ -23,6 +26,11 @@ const STEPS_MAX: usize = 60;
 
 const PREPARE: &str = r"
 { kubectl pipeline import service/shop --follow || true; } | kubectl create -f -
+kubectl wait pipeline/shop --for=condition=Following --timeout=5m
+kubectl pipeline promote shop --prepare
+";
+
+const AWAIT_STANDBY: &str = r"
 kubectl wait pipeline/shop --for=condition=Following --timeout=5m
 kubectl pipeline promote shop --prepare
 ";
@@ -147,19 +155,21 @@ async fn a_crash_during_the_pause_loses_no_write() -> Result<()> {
         .await?;
     shop.start(Application::of_service("redis-py", "shop", 7000))
         .await?;
-    shop.typed(PREPARE).await?;
+    shop.typed(&format!("{INTERRUPT}interrupt Created")).await?;
     for victim in ["-l job-name=switchover-shop", "shop-0"] {
+        shop.typed(AWAIT_STANDBY).await?;
         bed.scale_operator(0).await?;
         let printed = shop.typed(&format!("{CRASH}crash {victim}")).await;
         bed.scale_operator(2).await?;
+        bed.operator_leads().await?;
         let printed = printed?;
         ensure!(printed.contains("was taken back"), "{printed}");
         shop.await_writes().await?;
         shop.has_writes_in("ask shop-0 KEYS 'write:*'").await?;
-        bed.operator_leads().await?;
-        shop.typed("kubectl pipeline promote shop --prepare")
-            .await?;
     }
+    // A standby does not follow a source that has restarted from its AOF.
+    shop.typed("kubectl pipeline migrate service/shop --undo --discard-writes --yes")
+        .await?;
     shop.migrate("service/shop").await?;
     shop.has_every_write("shop").await?;
     shop.group.end().await

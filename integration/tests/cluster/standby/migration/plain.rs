@@ -20,7 +20,7 @@ kubectl patch secret shop-auth -p 'stringData: { password: tea & biscuits }'
 ";
 
 /// Kills the command and its kubectl processes as soon as it has printed some words.
-const INTERRUPT: &str = r#"
+pub(super) const INTERRUPT: &str = r#"
 interrupt() {
   : > printed; setsid kubectl pipeline migrate service/shop --yes > printed 2>&1 &
   until grep -q "$1" printed; do kill -0 $! || { cat printed >&2; return 1; }; sleep 0.01; done
