@@ -49,7 +49,7 @@ async fn a_group_with_its_own_uid_sidecar_and_names_fails_over() -> Result<()> {
         (
             "pipeline",
             json!({ "config": { "port": 1 } }),
-            "operator manages",
+            "remove port",
         ),
         (
             "networking",
