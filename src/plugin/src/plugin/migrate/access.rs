@@ -109,7 +109,10 @@ pub(super) async fn revoke(cluster: &Cluster, group: &Group) -> anyhow::Result<(
         let deleted = api
             .delete(&policy.name_any(), &DeleteParams::default())
             .await;
-        deleted.context("deleting a NetworkPolicy of the move")?;
+        // Kubernetes deletes those of the Job at the same time.
+        if !matches!(&deleted, Err(kube::Error::Api(status)) if status.is_not_found()) {
+            deleted.context("deleting a NetworkPolicy of the move")?;
+        }
     }
     Ok(())
 }
