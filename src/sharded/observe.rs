@@ -103,7 +103,8 @@ fn pod_hosts(observed: &Observation, caches: &Caches) -> Vec<String> {
     let (meta, template) = (&observed.parent.metadata, &observed.parent.spec.template);
     let is_needed =
         |index: &u16| *index < observed.desired_shards() || observed.shards.contains_key(index);
-    let shards = (0..SHARDS_MAX).filter(|it| template.tls.is_some() && is_needed(it));
+    let has_tls = template.group_tls().is_some();
+    let shards = (0..SHARDS_MAX).filter(|it| has_tls && is_needed(it));
     let names = shards.map(|index| Names::new(&observed.shard_name(index)));
     names
         .flat_map(|names| hostnames::of_pods(&names, meta, template, caches))

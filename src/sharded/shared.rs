@@ -169,8 +169,8 @@ impl Renderer<'_> {
     /// The CA and the certificate, or the request to cert-manager.
     fn certificate(&self, known: &mut Known) -> Result<Vec<Object>, String> {
         let (resolved, names) = (self.resolved, &self.resolved.names);
-        let spec = self.observed.parent.spec.template.tls.as_ref();
-        let Some(spec) = spec.filter(|spec| spec.secret_name.is_none()) else {
+        let spec = self.observed.parent.spec.template.group_tls();
+        let Some(spec) = spec.as_ref().filter(|spec| spec.secret_name.is_none()) else {
             return Ok(Vec::new());
         };
         if let Some(issuer) = &spec.issuer_ref {

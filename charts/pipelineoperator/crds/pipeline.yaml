@@ -1782,6 +1782,12 @@ spec:
                       and its other labels cannot be set.
                     type: object
                 type: object
+              internalTls:
+                description: |-
+                  TLS with a generated CA for the group's own traffic, while clients connect without it. The server image must be built with
+                  TLS. Defaults to `true` in a new group, and has no effect beside `tls`. A change triggers a rolling update.
+                nullable: true
+                type: boolean
               maintenance:
                 description: What the operator may change without an edit of the spec.
                 nullable: true
@@ -4026,7 +4032,7 @@ spec:
               tls:
                 description: |-
                   TLS for clients and all traffic within the group. With `{}` the operator runs a CA, in the
-                  Secret `pipeline-<NAME>-ca`, and renews the certificate. Defaults to no TLS.
+                  Secret `pipeline-<NAME>-ca`, and renews the certificate. By default, only `internalTls` applies.
                 nullable: true
                 properties:
                   clientAuth:

@@ -1782,6 +1782,12 @@ spec:
                       and its other labels cannot be set.
                     type: object
                 type: object
+              internalTls:
+                description: |-
+                  TLS with a generated CA for the group's own traffic, while clients connect without it. The server image must be built with
+                  TLS. Defaults to `true` in a new group, and has no effect beside `tls`. A change triggers a rolling update.
+                nullable: true
+                type: boolean
               maintenance:
                 description: What the operator may change without an edit of the spec.
                 nullable: true
@@ -4026,7 +4032,7 @@ spec:
               tls:
                 description: |-
                   TLS for clients and all traffic within the group. With `{}` the operator runs a CA, in the
-                  Secret `pipeline-<NAME>-ca`, and renews the certificate. Defaults to no TLS.
+                  Secret `pipeline-<NAME>-ca`, and renews the certificate. By default, only `internalTls` applies.
                 nullable: true
                 properties:
                   clientAuth:
@@ -6904,6 +6910,12 @@ spec:
                           and its other labels cannot be set.
                         type: object
                     type: object
+                  internalTls:
+                    description: |-
+                      TLS with a generated CA for the group's own traffic, while clients connect without it. The server image must be built with
+                      TLS. Defaults to `true` in a new group, and has no effect beside `tls`. A change triggers a rolling update.
+                    nullable: true
+                    type: boolean
                   maintenance:
                     description: What the operator may change without an edit of the spec.
                     nullable: true
@@ -9148,7 +9160,7 @@ spec:
                   tls:
                     description: |-
                       TLS for clients and all traffic within the group. With `{}` the operator runs a CA, in the
-                      Secret `pipeline-<NAME>-ca`, and renews the certificate. Defaults to no TLS.
+                      Secret `pipeline-<NAME>-ca`, and renews the certificate. By default, only `internalTls` applies.
                     nullable: true
                     properties:
                       clientAuth:
@@ -9621,6 +9633,11 @@ spec:
           rule: >-
             (has(self.spec.template) && has(self.spec.template.tls)) ==
             (has(oldSelf.spec.template) && has(oldSelf.spec.template.tls))
+        - fieldPath: .spec.template.internalTls
+          message: >-
+            cannot be changed, because all shards share one cluster bus; create a new
+            ShardedPipeline, and restore a backup into it if this one has data
+          rule: self.?spec.?template.?internalTls == oldSelf.?spec.?template.?internalTls
         - fieldPath: .spec.template.shard
           message: is set by the operator; remove it
           rule: "!has(self.spec.template.shard)"

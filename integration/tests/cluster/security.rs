@@ -4,6 +4,7 @@ mod cert_manager;
 mod encryption;
 mod encryption_load;
 mod passwords;
+mod reused_address;
 mod rights;
 mod rotation;
 mod rotation_faults;

@@ -195,8 +195,8 @@ impl Decision {
         let in_pods =
             desired_tls.is_some_and(|desired_tls| desired_tls.belongs_in_pods(has_served));
         let mut pipeline = pipeline.clone();
-        let asked = pipeline.spec.tls.take();
-        pipeline.spec.tls = in_pods.then(|| asked.unwrap_or_default());
+        pipeline.spec.tls.take_if(|_| !in_pods);
+        pipeline.spec.internal_tls = Some(in_pods);
         pipeline
     }
 }
@@ -211,10 +211,11 @@ pub(super) fn of(
     now: Timestamp,
 ) -> Decision {
     let namespace = pipeline.metadata.namespace.as_deref().unwrap_or_default();
+    let spec = pipeline.spec.group_tls();
     let facts = Facts {
         names,
         namespace,
-        spec: pipeline.spec.tls.as_ref(),
+        spec: spec.as_ref(),
         named: &named_certificate(pipeline, caches, names),
         mounted: mounted.as_deref(),
         authority: authority.as_deref(),

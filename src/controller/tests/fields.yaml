@@ -156,7 +156,8 @@ services.replicas.trafficDistribution: *distribution
 tls:
   with: { tls: {} }
   # These contain random keys, and are kept until there is a replacement.
-  ignore: ["^secrets/pipeline-oolong-(binding|ca|tls)/"]
+  ignore: &keys ["^secrets/pipeline-oolong-(binding|ca|tls)/"]
+internalTls: { ignore: *keys }
 # These two change only the Secrets above.
 tls.clientAuth: { isInvisible: true }
 tls.secretName: { isInvisible: true }

@@ -3,6 +3,7 @@
 use anyhow::{Context as _, Result, ensure};
 use integration::{cluster::operator, place, scene::patiently};
 use kube::ResourceExt as _;
+use pipeline_model::api::CLUSTER_BUS_PORT;
 use serde_json::{Value, json};
 
 use super::{
@@ -25,9 +26,12 @@ async fn a_cluster_survives_a_killed_master_and_gains_a_shard() -> Result<()> {
     );
     let programs = redis_py().await?;
     let bed = Bed::get().await?;
-    let demo = Sharded::begin(&bed, "sharded", &small(2)).await?;
+    let mut spec = small(2);
+    spec["template"]["internalTls"] = true.into();
+    let demo = Sharded::begin(&bed, "sharded", &spec).await?;
     diagnosed(&bed, &demo.scene, async {
         step("create", demo.fill(SMALL)).await?;
+        step("connect to the bus", bus_needs_a_certificate(&demo)).await?;
         let mut writers = step("start the writer", demo.start_writers(&programs)).await?;
         demo.crash(&mut writers, "kill a master", demo.kill_master(1))
             .await?;
@@ -43,6 +47,16 @@ async fn a_cluster_survives_a_killed_master_and_gains_a_shard() -> Result<()> {
     })
     .await?;
     demo.end().await
+}
+
+/// The cluster bus ends a handshake in which the client shows no certificate of the cluster's CA.
+async fn bus_needs_a_certificate(demo: &Sharded<'_>) -> Result<()> {
+    let (ip, port) = (demo.master(0).await?.ip, CLUSTER_BUS_PORT);
+    let line = format!("openssl s_client -tls1_2 -connect {ip}:{port} 2>&1 < /dev/null; true");
+    let cluster = demo.bed.cluster();
+    let reply = cluster.run_in_node(CLIENTS, &["sh", "-c", &line]).await?;
+    ensure!(reply.contains("alert handshake failure"), "{reply}");
+    Ok(())
 }
 
 /// Loads a library on the masters of two shards. It retries while the operator moves a master to another node.

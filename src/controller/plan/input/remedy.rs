@@ -6,7 +6,7 @@ use super::Requirements;
 use crate::api::{PipelineStatus, maintenance::growth::GrowTo, share};
 
 /// The fields of a Pipeline's spec that a sharded Pipeline has in its template.
-const TEMPLATE_FIELDS: [&str; 25] = [
+const TEMPLATE_FIELDS: [&str; 26] = [
     "auth",
     "automaticFailover",
     "backup",
@@ -20,6 +20,7 @@ const TEMPLATE_FIELDS: [&str; 25] = [
     "hardAntiAffinity",
     "hibernated",
     "inheritedMetadata",
+    "internalTls",
     "maintenance",
     "monitoring",
     "networking",

@@ -127,6 +127,31 @@ fn each(words: &str) -> Vec<String> {
 }
 
 #[test]
+fn the_plaintext_port_stays_open_until_the_users_certificate_is_usable() {
+    let generated = offer("generated", &["ours"]);
+    let present = bundle(&generated, Encryption::Links);
+    let mut scene = group(Some(present.clone()), generated, Encryption::Required);
+    obey(&mut scene, &present);
+    assert_eq!(told(&mut scene), each("port=0"));
+    desired_tls(&mut scene).offer = Err((Reason::CertificateUnusable, String::new()));
+    assert_eq!(told(&mut scene), [""; 0]);
+}
+
+#[test]
+fn only_a_group_that_never_started_drops_tls_at_once() {
+    let generated = offer("generated", &["ours"]);
+    let present = bundle(&generated, Encryption::Links);
+    let mut served = group(Some(present), generated, Encryption::Offered);
+    desired_tls(&mut served).is_asked_for = false;
+    let mut fresh = Scene::fresh(3, 3);
+    fresh.desired.config.encryption = Some(desired_tls(&mut served).clone());
+    for (mut scene, expected) in [(served, Encryption::Links), (fresh, Encryption::Offered)] {
+        (0..3).for_each(|ordinal| scene.crash(ordinal));
+        assert_eq!(desired(&scene).unwrap().encryption, expected);
+    }
+}
+
+#[test]
 fn a_group_without_tls_hears_nothing_of_it() {
     let mut scene = Scene::settled(3, 3);
     let plan = scene.plan();

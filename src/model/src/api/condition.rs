@@ -91,7 +91,7 @@ conditions! {
     SpecAccepted: Health(0), Both([Latest; 5]), "The spec is valid";
     ObjectsApplied: Health(1), Pipeline([Current, Current, Current, Unknown, Unknown]), "All owned objects are up to date";
     CredentialsApplied: Change(2), Pipeline(OF_PODS), "Every server has the current passwords";
-    TlsReady as "TLSReady": Change(8), Pipeline([Current, Current, Absent, Expires, Expires]), "`spec.tls` is fully applied";
+    TlsReady as "TLSReady": Change(8), Pipeline([Current, Current, Absent, Expires, Expires]), "TLS is fully applied";
     Restored: Health(3), Both([Latest, Latest, Latest, Latest, Expires]), "A [restore](restore.md) has finished";
     Following: Health(3), Both([Latest, Latest, Absent, Expires, Expires]), "A [standby](standby.md) receives its source's writes";
     MasterAvailable: Health(3), Pipeline(OF_MASTER), "A master serves. `readOnly` or exhausted resources can still make it reject \

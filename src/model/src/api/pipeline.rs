@@ -125,13 +125,18 @@ pub struct PipelineSpec {
     pub default_user_permissions: String,
 
     /// TLS for clients and all traffic within the group. With `{}` the operator runs a CA, in the
-    /// Secret `pipeline-<NAME>-ca`, and renews the certificate. Defaults to no TLS.
+    /// Secret `pipeline-<NAME>-ca`, and renews the certificate. By default, only `internalTls` applies.
     #[serde(
         default,
         deserialize_with = "null_is_empty",
         skip_serializing_if = "Option::is_none"
     )]
     pub tls: Option<TlsSpec>,
+
+    /// TLS with a generated CA for the group's own traffic, while clients connect without it. The server image must be built with
+    /// TLS. Defaults to `true` in a new group, and has no effect beside `tls`. A change triggers a rolling update.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub internal_tls: Option<bool>,
 
     /// The Secret `pipeline-<NAME>-binding`, with connection details in Service Binding format.
     #[serde(default, skip_serializing_if = "is_default")]

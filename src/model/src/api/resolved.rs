@@ -209,6 +209,8 @@ pub struct Data {
     pub exporter: Option<Exporter>,
     /// Whether its servers and Dukes speak TLS.
     pub speaks_tls: bool,
+    /// Whether the spec offers TLS to clients, rather than only to the group's own processes.
+    pub has_tls_clients: bool,
     /// The image of the agent beside the server.
     pub agent_image: String,
     /// Of the container that brings the agent's program, if the spec names any.

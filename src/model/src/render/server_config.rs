@@ -265,6 +265,9 @@ fn directives(data: &Data, role: &str) -> String {
     );
     // Behind the port, which it may close.
     let tls = data.speaks_tls.then(tls_line);
+    // Some clients find replicas in the master's `INFO`, which would otherwise list the TLS port.
+    let is_internal = data.speaks_tls && !data.has_tls_clients;
+    let announced = is_internal.then(|| format!("replica-announce-port {REDIS_PORT}\n"));
     let is_custom = |name: &str| data.custom.iter().any(|directive| directive.name == name);
     let ours = OURS
         .iter()
@@ -283,6 +286,7 @@ fn directives(data: &Data, role: &str) -> String {
         .map(|directive| directive::file_line(directive) + "\n");
     std::iter::once(head)
         .chain(tls)
+        .chain(announced)
         .chain(ours)
         .chain(title)
         .chain(custom)

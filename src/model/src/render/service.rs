@@ -152,6 +152,8 @@ pub fn additional(resolved: &Resolved) -> impl Iterator<Item = Service> {
         spec.cluster_ip = is_headless.then(|| "None".to_owned());
         spec.type_.take_if(|_| entry.keep_type);
         let ports = spec.ports.get_or_insert_default();
+        // Only clients use these Services, and some of them lead out of the cluster.
+        ports.retain(|it| resolved.data.has_tls_clients || it.name.as_deref() != Some(REDIS_TLS));
         for port in ports.iter_mut() {
             let is_tls = port.name.as_deref() == Some(REDIS_TLS);
             let own = if is_tls { entry.tls_port } else { entry.port };

@@ -161,7 +161,7 @@ impl<'a> Sources<'a> {
         let (mut survey, mut asked, mut deadline) = (Survey::default(), BTreeSet::new(), None);
         loop {
             for address in self.addresses.keys().filter(|it| asked.insert(**it)) {
-                questions.push(self.ask(Route::Direct, direct(*address)));
+                questions.push(self.ask(Route::Direct, direct(*address, &config.replicas)));
             }
             let answer = match deadline {
                 Some(deadline) => timeout_at(deadline, questions.next()).await.ok().flatten(),
@@ -229,15 +229,21 @@ fn ask_again(mut client: Client) -> Question<'static> {
     .boxed()
 }
 
-/// Servers name the port that they replicate on, which is the TLS port exactly when the mover uses TLS.
-fn direct(address: SocketAddr) -> Service {
+/// Servers name the port that they replicate on, which is the TLS port exactly when the mover uses TLS. A replica may announce the
+/// plaintext port of the group's `service` instead, for the sake of clients.
+fn direct(address: SocketAddr, service: &Service) -> Service {
+    let is_plaintext = address.port() == service.port;
     Service {
         host: match address.ip() {
             IpAddr::V4(ip) => ip.to_string(),
             IpAddr::V6(ip) => format!("[{ip}]"),
         },
         port: address.port(),
-        tls_port: address.port(),
+        tls_port: if is_plaintext {
+            service.tls_port
+        } else {
+            address.port()
+        },
     }
 }
 

@@ -50,6 +50,11 @@ pub fn decide(now: &GroupView<'_>) -> Option<Bundle> {
     let Some(present) = &desired_tls.present else {
         return desired_tls.first(stage(now, desired_tls)?);
     };
+    // No pod relies on TLS in a new group whose servers do not start, and their image may be unable to use it.
+    let is_unused = now.is_fresh() && servers(now, desired_tls).all(|(_, report)| report.is_none());
+    if is_unused && !desired_tls.is_asked_for {
+        return Some(at(present, Encryption::Offered));
+    }
     let next = next(now, desired_tls, present);
     let (certificate, authorities) = rotate(now, desired_tls, present);
     Some(Bundle {
@@ -99,7 +104,10 @@ fn next(now: &GroupView<'_>, desired_tls: &DesiredTls, present: &Bundle) -> Encr
         {
             Encryption::Links
         }
-        (Encryption::Links, Encryption::Required) => Encryption::Required,
+        // Clients cannot verify the generated certificate that serves while the user's own is missing.
+        (Encryption::Links, Encryption::Required) if desired_tls.offer.is_ok() => {
+            Encryption::Required
+        }
         (Encryption::Links, Encryption::Offered) => Encryption::Offered,
         (Encryption::Required, Encryption::Links | Encryption::Offered) => Encryption::Links,
         (present, _) => present,

@@ -80,6 +80,16 @@ pub fn tls_is_fixed(path: &str) -> Rule {
     fixed_tls("", path)
 }
 
+/// `internalTls` keeps its value in the template of a `ShardedPipeline`.
+pub(crate) fn internal_tls_is_fixed() -> Rule {
+    Rule::new("self.?spec.?template.?internalTls == oldSelf.?spec.?template.?internalTls")
+        .field_path(".spec.template.internalTls")
+        .message(
+            "cannot be changed, because all shards share one cluster bus; create a new ShardedPipeline, \
+             and restore a backup into it if this one has data",
+        )
+}
+
 fn fixed_tls(unless: &str, path: &str) -> Rule {
     let [new, old] =
         ["self", "oldSelf"].map(|it| format!("(has({it}.{path}) && has({it}.{path}.tls))"));

@@ -5,7 +5,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::is_default;
-use crate::api::{names::Names, rule};
+use crate::api::{PipelineSpec, names::Names, rule};
 
 /// cert-manager's API group.
 pub const CERT_MANAGER: &str = "cert-manager.io";
@@ -45,6 +45,20 @@ impl TlsSpec {
     pub fn written_by_others(&self, names: &Names) -> Option<String> {
         let issued = self.issuer_ref.as_ref().map(|_| names.issued_secret());
         self.secret_name.clone().or(issued)
+    }
+}
+
+impl PipelineSpec {
+    /// How the group's own processes connect to each other: as `tls` specifies, or else with a generated certificate while the
+    /// plaintext port stays open for clients.
+    #[must_use]
+    pub fn group_tls(&self) -> Option<TlsSpec> {
+        let internal = || TlsSpec {
+            plaintext: Plaintext::Allowed,
+            ..TlsSpec::default()
+        };
+        let is_internal = self.internal_tls == Some(true);
+        self.tls.clone().or_else(|| is_internal.then(internal))
     }
 }
 

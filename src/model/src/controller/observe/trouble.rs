@@ -14,6 +14,9 @@ const LINES_MAX: usize = 4;
 const AGENT_LINE: &str = "{\"timestamp\":";
 /// How the agent begins its explanation of files that the server cannot load.
 pub(super) const DIAGNOSES: [&str; 3] = ["DamagedData: ", "MissingModule: ", "UnreadableFormat: "];
+/// Replaces the log of a server that cannot use the TLS directives.
+const NO_TLS: &str = "the server was built without TLS; use an image with TLS, or set spec.internalTls to false and remove any \
+    spec.tls. In a running group, do that with the previous image";
 
 /// Why a pod is not ready, if the scheduler or the kubelet says so.
 #[must_use]
@@ -131,6 +134,11 @@ fn last_words(log: &str) -> String {
     if let Some(diagnosis) = log.lines().rfind(is_diagnosis) {
         return diagnosis.to_owned();
     }
+    // Redis 7.0 and earlier reject the first TLS directive instead.
+    let is_unknown = log.contains("'tls-ca-cert-file ") && log.contains("Bad directive");
+    if is_unknown || log.contains("Failed finding TLS support") {
+        return NO_TLS.to_owned();
+    }
     let lines: Vec<&str> = log
         .lines()
         .map(|line| without_time(line.trim()))
@@ -247,6 +255,17 @@ mod tests {
         ] {
             assert_eq!(trouble(&container(&state, &last)), None, "{state} {last}");
         }
+    }
+
+    #[test]
+    fn a_server_without_tls_is_reported_with_the_remedy() {
+        for log in [
+            "7:S 09 Jan 2027 10:00:00.123 # Failed finding TLS support.",
+            ">>> 'tls-ca-cert-file /etc/pipeline-tls/1.ca'\nBad directive or wrong number of arguments",
+        ] {
+            assert_eq!(last_words(log), NO_TLS);
+        }
+        assert_ne!(last_words(">>> 'hertz 10'\nBad directive"), NO_TLS);
     }
 
     #[test]

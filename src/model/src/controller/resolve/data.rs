@@ -76,6 +76,7 @@ pub(super) fn resolve(
         exporter: exporter::resolve("spec.pipeline", exporter.as_ref(), defaults, problems),
         memory: memory.inspect(|memory| check_memory(*memory, problems)),
         speaks_tls: false,
+        has_tls_clients: false,
         agent_image: defaults.duke_image.clone(),
         installer_resources: installer_resources.clone(),
         shutdown: shutdown_config_map.clone(),

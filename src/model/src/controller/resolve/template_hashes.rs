@@ -28,7 +28,8 @@ pub(super) fn of(spec: &PipelineSpec, restarted_at: Option<&str>) -> TemplateHas
         shard,
         monitoring: _,
         networking,
-        tls,
+        tls: _,
+        internal_tls: _,
         pipeline,
         duke,
         hard_anti_affinity,
@@ -59,7 +60,8 @@ pub(super) fn of(spec: &PipelineSpec, restarted_at: Option<&str>) -> TemplateHas
     });
     let is_exposed = (networking.external.iter()).any(|it| it.exposes(Expose::Sentinel));
     let is_synchronous = *durability == Some(Durability::Synchronous);
-    let of_both = [("synchronous", is_synchronous), ("tls", tls.is_some())];
+    let has_tls = spec.group_tls().is_some();
+    let of_both = [("synchronous", is_synchronous), ("tls", has_tls)];
     let only_dukes = [
         ("discovery", spec.dukes_need_login()),
         ("external", is_exposed),

@@ -42,7 +42,7 @@ pub fn slice(resolved: &Resolved, entry: &AdditionalService, address: IpAddr) ->
     let has_servers = entry.target != ServiceTarget::Discovery;
     let ports = [
         has_servers.then_some((REDIS, REDIS_PORT)),
-        (has_servers && resolved.data.speaks_tls).then_some((REDIS_TLS, REDIS_TLS_PORT)),
+        (has_servers && resolved.data.has_tls_clients).then_some((REDIS_TLS, REDIS_TLS_PORT)),
         entry.serves_discovery().then_some((DUKE, DUKE_PORT)),
     ];
     let ports: Vec<_> = ports.into_iter().flatten().collect();
