@@ -20,8 +20,12 @@ pub(super) async fn measure(cluster: &Cluster, samples: usize) -> Result<Table> 
     let mut table = Table::new(&["Spec", "Pipeline", "Bare pods"]);
     for (label, spec, storage) in [
         ("Default", json!({}), Some(&volumes)),
-        ("Default with TLS", json!({ "tls": {} }), Some(&volumes)),
-        ("No password, volume or limit", unprotected(), None),
+        (
+            "No internal TLS",
+            json!({ "internalTls": false }),
+            Some(&volumes),
+        ),
+        ("No password, volume, limit or TLS", unprotected(), None),
     ] {
         let (mut ours, mut bare) = (Vec::new(), Vec::new());
         for _ in 0..samples {

@@ -19,9 +19,9 @@ pub(super) const fn of(subject: Subject) -> &'static str {
              the writes that raised one in the application, summed for each event."
         }
         Subject::Tls => {
-            "Gaps are redis-py's. Throughput is that of 50 `redis-benchmark` connections in the master's pod. A default group has a \
-             password, PVCs with an AOF and a memory limit, and *Unprotected* declines all of them. The columns with TLS and with \
-             [hostnames](clients.md#hostnames) are otherwise default."
+            "Gaps are redis-py's. Throughput is that of 50 `redis-benchmark` connections in the master's pod. A full sync copies \
+             200 MB, and is timed from the replica's log. *Unprotected* declines all [defaults](defaults.md). The other columns differ \
+             from the default only as their titles state."
         }
         Subject::Load => {
             "A Pipeline holds 2 GB, and sets only a memory limit of 5.5 GB. One Sentinel client follows `+switch-master`, and \

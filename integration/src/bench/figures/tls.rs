@@ -1,8 +1,14 @@
-//! What the defaults, TLS and hostnames cost: write gaps and throughput.
+//! What the defaults, TLS and hostnames cost: write gaps, throughput and the time of a full sync.
 
 use std::fs;
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, ensure};
+use jiff::Timestamp;
+use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
+use kube::{
+    Api,
+    api::{DeleteParams, LogParams},
+};
 use serde_json::{Value, json};
 use tempfile::NamedTempFile;
 
@@ -12,17 +18,22 @@ use super::{
     markdown::{Table, median, spread},
 };
 use crate::{
-    bench::application::{Application, Route},
+    bench::{
+        PATIENCE,
+        application::{Application, Route},
+    },
     cluster::Cluster,
     process,
+    scene::patiently,
     verify::clients,
 };
 
-const ROWS: [&str; 4] = [
+const ROWS: [&str; 5] = [
     "Kill, gap",
     "Switchover, gap",
     "`GET` per second",
     "`SET` per second",
+    "Full sync",
 ];
 
 pub(super) async fn measure(cluster: &Cluster, samples: usize) -> Result<Table> {
@@ -32,13 +43,21 @@ pub(super) async fn measure(cluster: &Cluster, samples: usize) -> Result<Table> 
     let mut columns = Vec::new();
     for (namespace, spec) in [
         ("unprotected", unprotected()),
+        ("plaintext", json!({ "internalTls": false })),
         ("defaults", json!({})),
         ("tls", json!({ "tls": {} })),
         ("hostnames", hostnames),
     ] {
         columns.push(Box::pin(column(cluster, namespace, spec, samples)).await?);
     }
-    let mut table = Table::new(&["Measure", "Unprotected", "Default", "TLS", "Hostnames"]);
+    let mut table = Table::new(&[
+        "Measure",
+        "Unprotected",
+        "No internal TLS",
+        "Default",
+        "TLS for clients",
+        "Hostnames",
+    ]);
     for (index, label) in ROWS.into_iter().enumerate() {
         table.add(label, columns.iter().map(|it| it[index].clone()));
     }
@@ -70,12 +89,54 @@ async fn column(
     for command in ["get", "set"] {
         let mut rates = Vec::new();
         for _ in 0..samples {
-            rates.push(throughput(&group, &options, command).await?);
+            rates.push(throughput(&group, &options, &["-n", "200000", "-t", command]).await?);
         }
         cells.push(median(&rates).to_string());
     }
+    let fill: Vec<_> = "-n 200000 -t set -r 1000000000 -d 1000 -P 10"
+        .split(' ')
+        .collect();
+    throughput(&group, &options, &fill).await?;
+    let mut syncs = Vec::new();
+    for _ in 0..samples {
+        syncs.push(full_sync(&group).await?);
+    }
+    cells.push(spread(&syncs));
     group.scene.removed().await?;
     Ok(cells)
+}
+
+/// Replaces a replica with its PVC. Returns the milliseconds from the master's offer of a full sync until the data is loaded.
+async fn full_sync(group: &Group<'_>) -> Result<u64> {
+    let scene = &group.scene;
+    let master = scene.ready(NAME, PATIENCE).await?.master;
+    let mut pods = scene.pods(NAME, "pipeline").await?.into_iter();
+    let replica = pods
+        .find(|it| it.name != master)
+        .context("there is no replica")?;
+    Api::<PersistentVolumeClaim>::namespaced(scene.client.clone(), &scene.namespace)
+        .delete(&format!("data-{}", replica.name), &DeleteParams::default())
+        .await?;
+    scene.delete_pod(&replica.name, false).await?;
+    let pods = Api::<Pod>::namespaced(scene.client.clone(), &scene.namespace);
+    let parameters = LogParams {
+        container: Some("pipeline".to_owned()),
+        timestamps: true,
+        ..LogParams::default()
+    };
+    patiently("the new replica has synced", PATIENCE, async || {
+        let new = scene.pod(&replica.name).await?;
+        ensure!(new.uid != replica.uid && new.ready, "{new:?}");
+        let log = pods.logs(&replica.name, &parameters).await?;
+        let time = |event: &str| {
+            let line = log.lines().rfind(|it| it.contains(event));
+            let time = line.and_then(|it| it.split(' ').next()?.parse::<Timestamp>().ok());
+            time.with_context(|| format!("the log lacks {event:?}"))
+        };
+        let elapsed = time("Finished with success")?.duration_since(time("Full resync from")?);
+        Ok(elapsed.as_millis().try_into()?)
+    })
+    .await
 }
 
 /// The gaps of redis-py's Sentinel client in kills and in switchovers.
@@ -105,15 +166,14 @@ async fn gaps(
 }
 
 /// Commands per second of 50 clients in the master's pod.
-async fn throughput(group: &Group<'_>, options: &[&str], command: &str) -> Result<u64> {
+async fn throughput(group: &Group<'_>, options: &[&str], load: &[&str]) -> Result<u64> {
     let master = group.scene.view(NAME).await?.master;
     let container = group
         .cluster
         .container(&group.scene.namespace, &master)
         .await?;
-    let mut benchmark =
-        container.command(&["redis-benchmark", "--csv", "-n", "50000", "-t", command]);
-    let output = process::run(benchmark.args(options)).await?;
+    let mut benchmark = container.command(&["redis-benchmark", "--csv"]);
+    let output = process::run(benchmark.args(options).args(load)).await?;
     let row = output.lines().last();
     let rate = row.and_then(|row| row.split('"').nth(3)?.split('.').next()?.parse().ok());
     rate.with_context(|| format!("redis-benchmark printed no rate: {output}"))
