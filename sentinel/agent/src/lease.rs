@@ -85,6 +85,8 @@ pub(crate) struct Lease {
     /// The file that says how many replicas have to follow until the Dukes are heard.
     followers: Option<PathBuf>,
     link: KeptLink,
+    /// The TLS port of the group's servers.
+    tls_port: Option<u16>,
     metrics: Arc<Metrics>,
 }
 
@@ -95,6 +97,7 @@ impl Lease {
             dukes,
             followers: settings.followers.clone(),
             link: KeptLink::new(settings.server.clone(), settings.users.clone()),
+            tls_port: settings.tls_port,
             metrics,
         }
     }
@@ -257,7 +260,7 @@ impl Lease {
         if in_sync.len() < replicas.count || !replicas.hosts.iter().all(follows) {
             return None;
         }
-        call_all(&in_sync).await
+        call_all(&in_sync, self.tls_port).await
     }
 
     /// Lets an overdue lease run out, and has clients' writes wait from then on.
@@ -299,8 +302,8 @@ impl Lease {
 
 /// Connects to all these replicas: a master takes one that was cut off for a follower for some time. Returns the time from the
 /// first answer to the last; nothing if one does not come.
-async fn call_all(replicas: &BTreeSet<SocketAddr>) -> Option<Duration> {
-    let connect = |replica: &SocketAddr| timeout(PATIENCE, call(replica.to_string()));
+async fn call_all(replicas: &BTreeSet<SocketAddr>, tls_port: Option<u16>) -> Option<Duration> {
+    let connect = |replica: &SocketAddr| timeout(PATIENCE, call_any_port(*replica, tls_port));
     let mut attempts: JoinSet<_> = replicas.iter().map(connect).collect();
     let mut first = None;
     while let Some(attempt) = attempts.join_next().await {
@@ -308,6 +311,16 @@ async fn call_all(replicas: &BTreeSet<SocketAddr>) -> Option<Duration> {
         first.get_or_insert_with(Instant::now);
     }
     Some(first.map_or(Duration::ZERO, |first| first.elapsed()))
+}
+
+/// A replica keeps announcing its plaintext port until it restarts, even if the group has closed that port meanwhile.
+async fn call_any_port(replica: SocketAddr, tls_port: Option<u16>) -> io::Result<Link> {
+    match (call(replica.to_string()).await, tls_port) {
+        (Err(error), Some(port)) if error.kind() == io::ErrorKind::ConnectionRefused => {
+            call(SocketAddr::new(replica.ip(), port).to_string()).await
+        }
+        (outcome, _) => outcome,
+    }
 }
 
 async fn call(replica: String) -> io::Result<Link> {

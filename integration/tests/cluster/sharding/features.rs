@@ -69,7 +69,7 @@ fn prerequisites() -> [Value; 3] {
     let (label, value) = OPERATOR;
     let operator =
         json!({ "namespaceSelector": {}, "podSelector": { "matchLabels": { label: value } } });
-    let ports = [6379, 9121, AGENT_PORT, DUKE_PORT].map(|port| json!({ "port": port }));
+    let ports = [6379, 6380, 9121, AGENT_PORT, DUKE_PORT].map(|port| json!({ "port": port }));
     [
         json!({
             "apiVersion": "v1", "kind": "Secret", "metadata": { "name": "app" },

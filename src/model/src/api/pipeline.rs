@@ -134,7 +134,7 @@ pub struct PipelineSpec {
     pub tls: Option<TlsSpec>,
 
     /// TLS with a generated CA for the group's own traffic, while clients connect without it. The server image must be built with
-    /// TLS. Defaults to `true` in a new group, and has no effect beside `tls`. A change triggers a rolling update.
+    /// TLS. It has no effect beside `tls`, and a change triggers a rolling update. Defaults to `true` in a new group.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub internal_tls: Option<bool>,
 

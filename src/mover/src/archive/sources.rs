@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt as _, StreamExt as _};
-use pipeline_mover_api::{Cause, Failure, Position, Service};
+use pipeline_mover_api::{Cause, Failure, Listen, Position, Service};
 use tokio::time::{Instant, sleep, timeout_at};
 use tracing::warn;
 
@@ -161,7 +161,7 @@ impl<'a> Sources<'a> {
         let (mut survey, mut asked, mut deadline) = (Survey::default(), BTreeSet::new(), None);
         loop {
             for address in self.addresses.keys().filter(|it| asked.insert(**it)) {
-                questions.push(self.ask(Route::Direct, direct(*address, &config.replicas)));
+                questions.push(self.ask(Route::Direct, direct(*address)));
             }
             let answer = match deadline {
                 Some(deadline) => timeout_at(deadline, questions.next()).await.ok().flatten(),
@@ -230,17 +230,17 @@ fn ask_again(mut client: Client) -> Question<'static> {
 }
 
 /// Servers name the port that they replicate on, which is the TLS port exactly when the mover uses TLS. A replica may announce the
-/// plaintext port of the group's `service` instead, for the sake of clients.
-fn direct(address: SocketAddr, service: &Service) -> Service {
-    let is_plaintext = address.port() == service.port;
+/// usual plaintext port instead, for the sake of clients.
+fn direct(address: SocketAddr) -> Service {
+    let usual = Listen::default();
     Service {
         host: match address.ip() {
             IpAddr::V4(ip) => ip.to_string(),
             IpAddr::V6(ip) => format!("[{ip}]"),
         },
         port: address.port(),
-        tls_port: if is_plaintext {
-            service.tls_port
+        tls_port: if address.port() == usual.port {
+            usual.tls_port
         } else {
             address.port()
         },
@@ -267,4 +267,17 @@ pub(crate) async fn replicate(client: &mut Client, from: &Position) -> Result<()
 
 fn no_replica(message: &str) -> Failure {
     Failure::new(Cause::NoReplica, message)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_replica_is_reached_with_tls_whichever_port_it_announces() {
+        for (announced, expected) in [(6379, 6380), (6380, 6380), (7001, 7001)] {
+            let service = direct(([10, 0, 0, 2], announced).into());
+            assert_eq!((service.port, service.tls_port), (announced, expected));
+        }
+    }
 }

@@ -485,7 +485,7 @@ fn judge(now: &GroupView<'_>, desired_tls: &DesiredTls) -> (ConditionStatus, Rea
     }
     let message = match desired_tls.goal {
         Encryption::Offered | Encryption::Links => {
-            "internal connections use TLS, and clients may use TLS or plaintext"
+            "internal connections use TLS, and clients may connect without it"
         }
         Encryption::Required => "all connections use TLS",
     };
