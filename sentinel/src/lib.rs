@@ -12,10 +12,10 @@ mod error;
 mod event_loop;
 pub mod log;
 mod metrics;
-mod open;
 mod ready;
 mod run;
 mod secret;
+mod standalone;
 pub mod store;
 
 pub use connection::{ListenError, LocalError, TlsError};

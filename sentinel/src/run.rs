@@ -29,7 +29,7 @@ use crate::event_loop::{Ended, EventLoop, Links, channels};
 use crate::ready::Ready;
 use crate::secret;
 use crate::store::{self, BootMarker, Form, Instance, Store, StoreError};
-use crate::{daemon, log, metrics, open};
+use crate::{daemon, log, metrics, standalone};
 
 /// Places for a closed group's other Dukes, agents and operator that strangers cannot take.
 const RESERVED_PLACES: usize = 64;
@@ -67,10 +67,10 @@ pub async fn run(config: &Path, lines: &[String]) -> Result<(), RunError> {
         }
         return Ok(());
     }
-    let Some(running) = open::assemble(config, &text, lines)? else {
+    let Some(running) = standalone::assemble(config, &text, lines)? else {
         return Ok(());
     };
-    let open::Running {
+    let standalone::Running {
         driver,
         leavings,
         scripts,

@@ -24,7 +24,7 @@ use super::{
     plan::{self, Halt, Plan, input::Requirements},
     report,
     snapshot::{Basis, Snapshot},
-    state::Inquiry,
+    state::KubeletProbe,
 };
 use crate::{
     api::{Durability, Pipeline, PipelineSpec, names::Names},
@@ -547,8 +547,8 @@ impl Pass<'_> {
             known.found.clone()
         } else {
             let found = observe::ask_kubelets(&self.context.client, &nodes).await;
-            let inquiry = Inquiry::of(found.clone(), known.as_ref(), Instant::now());
-            self.group.state().observations.kubelets = Some(inquiry);
+            let probe = KubeletProbe::of(found.clone(), known.as_ref(), Instant::now());
+            self.group.state().observations.kubelets = Some(probe);
             found
         };
         observed

@@ -15,7 +15,7 @@ pub(crate) use self::zones::Nodes;
 pub use self::{
     master::{Crowding, Departure, MasterState, Missed, SwitchoverOrder},
     objects::{Drift, ObjectsState},
-    observations::{Inquiry, Observations},
+    observations::{KubeletProbe, Observations},
     outcomes::{AcceptedMove, Attempt, Outcomes, Setting},
     unkept::Unkept,
 };

@@ -13,7 +13,7 @@ const FOLDER: &str = "DUKE_STOCK";
 
 /// Cargo's arguments. Of the whole workspace, so that what the suite `test` has built serves here too: one
 /// package alone is built with fewer features, all anew.
-const TESTS: &[&str] = &["test", "--workspace", "--locked", "--test", "open"];
+const TESTS: &[&str] = &["test", "--workspace", "--locked", "--test", "standalone"];
 
 /// Runs the tests with each of these releases, all that answer as Duke does when none is named, and says whether all passed.
 ///

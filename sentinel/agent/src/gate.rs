@@ -8,15 +8,15 @@
 //! ```
 //!
 //! The gate is open while its [configuration file](config) exists. Connections run on a thread of their own ([`worker`]), so
-//! that load cannot delay the lease. The tasks here and in [`reign`], [`bypass`] and [`watchdog`] run on the agent's main thread,
+//! that load cannot delay the lease. The tasks here and in [`term`], [`bypass`] and [`watchdog`] run on the agent's main thread,
 //! and exchange only [orders and a view](orders) with the worker.
 
 mod bypass;
 mod config;
 mod ledger;
 mod orders;
-mod reign;
 mod sample;
+mod term;
 mod watchdog;
 mod worker;
 
@@ -154,7 +154,7 @@ impl Gate {
         tokio::select! {
             () = self.follow_file(&self.file, config) => {}
             never = self.follow_server(&server) => never,
-            never = Box::pin(self.follow_reigns()) => never,
+            never = Box::pin(self.follow_terms()) => never,
             never = Box::pin(self.disconnect_direct_clients(&server)) => never,
             never = Box::pin(watchdog::run(&self.status.gate, &self.monitor, &self.dukes, grace)) => never,
         }

@@ -1,7 +1,7 @@
 //! How long a master takes writes that others may never see.
 //!
 //! A master that is cut off does not know that it was replaced: clients on its side go on writing there, and lose
-//! all of it when the network is back. Where a Pipeline bounds that (`spec.durability`; see [`mandate`]), the master
+//! all of it when the network is back. Where a Pipeline bounds that (`spec.durability`; see [`authorisation`]), the master
 //! takes writes by a lease:
 //!
 //! - a majority of the Dukes renews it by naming this master;
@@ -19,8 +19,8 @@
 //! A renewal dates from the first of the answers that make it: whoever gave that may be out of reach when the last one comes.
 //! The last span is counted only while the agent runs and its server answers: a stall of either is no cut.
 
+mod authorisation;
 pub(crate) mod followers;
-mod mandate;
 #[cfg(test)]
 mod tests;
 
@@ -36,7 +36,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep, timeout};
 use tracing::{info, warn};
 
-use self::mandate::Mandate;
+use self::authorisation::Authorisation;
 use crate::dukes::{Dukes, Replicas};
 use crate::link::kept::{KeptLink, PATIENCE};
 use crate::link::{Link, LinkError};
@@ -103,24 +103,24 @@ impl Lease {
     pub(crate) async fn run(&self, monitor: &Monitor) -> ! {
         // The mandate outlasts changes of role. A new master has the same data nodes around it as the one before, and may be cut off
         // before it hears of them; a deposed one may be given its role back by a leader that is cut off with it.
-        let mandate = watch::Sender::new(Mandate::default());
+        let authorisation = watch::Sender::new(Authorisation::default());
         loop {
             tokio::select! {
                 biased;
                 () = monitor.wait_until(Knowledge::is_master) => {}
-                never = self.look_around(&mandate) => never,
+                never = self.look_around(&authorisation) => never,
             }
-            mandate.send_modify(|mandate| {
-                if let Err(error) = mandate.presume(self.followers.as_deref()) {
+            authorisation.send_modify(|authorisation| {
+                if let Err(error) = authorisation.presume(self.followers.as_deref()) {
                     warn!(%error, "cannot read a number from the --followers file");
                 }
             });
             tokio::select! {
                 biased;
                 () = monitor.wait_until(Knowledge::is_deposed) => {}
-                never = self.ask_dukes(&mandate) => never,
+                never = self.ask_dukes(&authorisation) => never,
                 never = self.keep_link() => never,
-                never = self.enforce(mandate.subscribe()) => never,
+                never = self.enforce(authorisation.subscribe()) => never,
             }
             self.metrics.bound_writes(false);
             self.metrics.stop_writes(false);
@@ -129,15 +129,15 @@ impl Lease {
 
     /// Learns now and then where the Dukes are, and which replicas it has to have as master: when the server becomes master
     /// their name may not be found. Dukes of a new group may not know either yet, and are soon asked again.
-    async fn look_around(&self, mandate: &watch::Sender<Mandate>) -> ! {
-        if mandate.borrow().is_heard() {
+    async fn look_around(&self, authorisation: &watch::Sender<Authorisation>) -> ! {
+        if authorisation.borrow().is_heard() {
             // A reign has just ended. The report of the server's end and the relay need the same connections, and clients wait for them.
             sleep(PATIENCE).await;
         }
         let mut pause = PATIENCE;
         loop {
             if let Some(consent) = self.dukes.consult_known().await {
-                mandate.send_if_modified(|mandate| mandate.renew(consent));
+                authorisation.send_if_modified(|authorisation| authorisation.renew(consent));
                 pause = REST;
             }
             sleep(pause).await;
@@ -148,29 +148,33 @@ impl Lease {
     /// Keeps asking the Dukes who is master, and passes on what a majority says.
     ///
     /// It begins with a pause: a new master's Dukes are busy with its clients, and may not name it yet.
-    async fn ask_dukes(&self, mandate: &watch::Sender<Mandate>) -> ! {
+    async fn ask_dukes(&self, authorisation: &watch::Sender<Authorisation>) -> ! {
         let (mut pause, mut failures) = (RENEWAL, 0_u32);
         loop {
             sleep(pause).await;
             let consent = self.dukes.consult_known().await;
             let is_named =
                 consent.as_ref().map(|consent| consent.master) == Some(self.dukes.announced);
-            mandate.send_if_modified(|mandate| match consent {
-                Some(consent) if is_named => mandate.renew(consent),
-                Some(consent) => mandate.refute(consent),
+            authorisation.send_if_modified(|authorisation| match consent {
+                Some(consent) if is_named => authorisation.renew(consent),
+                Some(consent) => authorisation.refute(consent),
                 // No other server exists that could replace this one.
-                None if self.dukes.are_absent() => std::mem::take(mandate).replicas().is_some(),
-                None => mandate.presume(self.followers.as_deref()).unwrap_or(false),
+                None if self.dukes.are_absent() => {
+                    std::mem::take(authorisation).replicas().is_some()
+                }
+                None => authorisation
+                    .presume(self.followers.as_deref())
+                    .unwrap_or(false),
             });
             failures = if is_named {
                 0
             } else {
                 failures.saturating_add(1)
             };
-            let mandate = mandate.borrow();
-            pause = match (failures, mandate.replicas()) {
+            let authorisation = authorisation.borrow();
+            pause = match (failures, authorisation.replicas()) {
                 (0, None) => LOOK,
-                (0, Some(_)) => RENEWAL.saturating_sub(mandate.spread()),
+                (0, Some(_)) => RENEWAL.saturating_sub(authorisation.spread()),
                 // Whoever refuses at once may answer a moment later.
                 (1..=QUICK_RETRIES, _) => TICK,
                 _ => PATIENCE,
@@ -195,8 +199,8 @@ impl Lease {
     }
 
     /// Holds clients' writes whenever a term ends before the Dukes or the replicas have begun another one.
-    async fn enforce(&self, mut terms: watch::Receiver<Mandate>) -> ! {
-        let (mandate, mut term_age) = (terms.clone(), Duration::ZERO);
+    async fn enforce(&self, mut terms: watch::Receiver<Authorisation>) -> ! {
+        let (authorisation, mut term_age) = (terms.clone(), Duration::ZERO);
         loop {
             let is_bounded = terms.borrow_and_update().replicas().is_some();
             self.metrics.bound_writes(is_bounded);
@@ -205,13 +209,13 @@ impl Lease {
                 sleep(OVERDUE.saturating_sub(term_age)).await;
                 tokio::select! {
                     biased;
-                    spread = self.wait_for_followers(&mandate, &ended) => spread,
-                    never = self.expire(&mandate, &ended) => never,
+                    spread = self.wait_for_followers(&authorisation, &ended) => spread,
+                    never = self.expire(&authorisation, &ended) => never,
                 }
             };
             term_age = tokio::select! {
                 biased;
-                _ = terms.changed() => mandate.borrow().spread(),
+                _ = terms.changed() => authorisation.borrow().spread(),
                 spread = lapse, if is_bounded => spread,
             };
             if ended.get().is_some() {
@@ -225,16 +229,20 @@ impl Lease {
     /// lease has `ended` they have to be heard anew. Returns how far apart their answers were.
     async fn wait_for_followers(
         &self,
-        mandate: &watch::Receiver<Mandate>,
+        authorisation: &watch::Receiver<Authorisation>,
         ended: &OnceLock<Instant>,
     ) -> Duration {
         loop {
-            let replicas = mandate.borrow().replicas().cloned().unwrap_or_default();
+            let replicas = authorisation
+                .borrow()
+                .replicas()
+                .cloned()
+                .unwrap_or_default();
             let end = ended.get();
             let lately = end.map_or(SILENCE_MAX, |end| end.elapsed().min(SILENCE_MAX));
             let spread = self.call_followers(&replicas, lately).await;
             // The lease may have ended while they were called.
-            let stands = end == ended.get() && !mandate.borrow().is_refuted();
+            let stands = end == ended.get() && !authorisation.borrow().is_refuted();
             if let Some(spread) = spread.filter(|it| stands && *it <= SPREAD_MAX) {
                 return spread;
             }
@@ -261,7 +269,11 @@ impl Lease {
     }
 
     /// Lets an overdue lease run out, and has clients' writes wait from then on.
-    async fn expire(&self, mandate: &watch::Receiver<Mandate>, ended: &OnceLock<Instant>) -> ! {
+    async fn expire(
+        &self,
+        authorisation: &watch::Receiver<Authorisation>,
+        ended: &OnceLock<Instant>,
+    ) -> ! {
         let mut ticks = interval_at(Instant::now() + TICK, TICK);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
         for _ in 0..TICKS {
@@ -272,7 +284,7 @@ impl Lease {
             ticks.tick().await;
         }
         warn!("{WAIT}");
-        if !mandate.borrow().is_heard() {
+        if !authorisation.borrow().is_heard() {
             let service = &self.dukes.service;
             warn!(
                 service,

@@ -169,7 +169,7 @@ pub struct Knowledge {
     /// The name that its last process gave itself, by which the Dukes know it.
     pub run_id: Option<String>,
     /// How often it was seen to become master. Who looks seldom misses a short reign, but not this.
-    pub reigns: u64,
+    pub terms: u64,
     /// Whether the server, there or not, said last that it is a master with replicas: one of them can succeed it.
     pub was_followed: bool,
     /// What has been found against its own word, in its present role.
@@ -194,7 +194,7 @@ impl Default for Knowledge {
             heard: None,
             told_role: None,
             run_id: None,
-            reigns: 0,
+            terms: 0,
             was_followed: false,
             astray: None,
         }
@@ -233,7 +233,7 @@ impl Knowledge {
         self.heard = Some(asked);
         self.answered = Some((asked, said));
         self.was_followed = matches!(said, Said::Role(Role::Master { replicas: 1.. }));
-        self.reigns += u64::from(self.is_master() && !was_master);
+        self.terms += u64::from(self.is_master() && !was_master);
         self.astray = self.astray.filter(|_| self.is_master() == was_master);
     }
 
@@ -260,8 +260,8 @@ impl Knowledge {
     }
 
     /// Whether the server is master, or has been since it had so many reigns.
-    pub(crate) fn has_reigned_since(&self, reigns: u64) -> bool {
-        self.is_master() || self.reigns > reigns
+    pub(crate) fn has_been_master_since(&self, terms: u64) -> bool {
+        self.is_master() || self.terms > terms
     }
 
     /// Whether the server cannot be master any more: it follows, or is gone.

@@ -184,14 +184,16 @@ impl Relay {
 
     /// Stands in for the server whenever it is deposed.
     pub(crate) async fn run(&self, monitor: &Arc<Monitor>) -> ! {
-        let mut reigns = 0;
+        let mut terms = 0;
         loop {
-            monitor.wait_until(|it| it.has_reigned_since(reigns)).await;
+            monitor
+                .wait_until(|it| it.has_been_master_since(terms))
+                .await;
             self.phase.send_replace(Phase::Due);
             let mut taken = self.wait_for_demotion(monitor).await;
-            reigns = monitor.knowledge().reigns;
+            terms = monitor.knowledge().terms;
             // Two pods that are deleted together may hand over to each other, and on within milliseconds.
-            let return_of_role = || monitor.wait_until(move |it| it.has_reigned_since(reigns));
+            let return_of_role = || monitor.wait_until(move |it| it.has_been_master_since(terms));
             if taken.is_none() {
                 let master = tokio::select! {
                     () = return_of_role() => continue,
@@ -209,7 +211,7 @@ impl Relay {
             let stays = self.supervisor.has_server() && self.lingers_until.get().is_none();
             let until = Instant::now() + if stays { TIME_LIVING } else { TIME };
             match taken {
-                Some(taken) => self.stand_in(taken, until, monitor, reigns).await,
+                Some(taken) => self.stand_in(taken, until, monitor, terms).await,
                 None => self.address.give_back(None).await,
             }
             self.phase.send_replace(Phase::Idle);
@@ -219,9 +221,9 @@ impl Relay {
     }
 
     /// Passes clients on to the master, or to whoever takes its place, `until` their time is over or the server is master again.
-    /// Then the server has its address back. It has had so many `reigns`.
-    async fn stand_in(&self, taken: Taken<'_>, until: Instant, monitor: &Monitor, reigns: u64) {
-        let return_of_role = || monitor.wait_until(move |it| it.has_reigned_since(reigns));
+    /// Then the server has its address back. It has had so many `terms`.
+    async fn stand_in(&self, taken: Taken<'_>, until: Instant, monitor: &Monitor, terms: u64) {
+        let return_of_role = || monitor.wait_until(move |it| it.has_been_master_since(terms));
         let Taken {
             held_back,
             mut listener,
@@ -248,7 +250,7 @@ impl Relay {
         self.phase.send_replace(Phase::Ending);
         listener.end_last_round();
         let is_master = *leads_to.borrow() == self.address.announced
-            || monitor.knowledge().has_reigned_since(reigns);
+            || monitor.knowledge().has_been_master_since(terms);
         let patience = if is_master {
             STALL_PATIENCE
         } else {
@@ -262,7 +264,7 @@ impl Relay {
         // Not before: the server may be waiting for its port.
         drop(held_back);
         // The clients of its next reign wait for nobody who is left of this one.
-        let next_turn = monitor.wait_until(|it| it.has_reigned_since(reigns) && it.is_deposed());
+        let next_turn = monitor.wait_until(|it| it.has_been_master_since(terms) && it.is_deposed());
         // They follow the master no more, and must not wait for a server that stands still.
         tokio::join!(self.address.give_back(link), tunnels.end(next_turn));
     }

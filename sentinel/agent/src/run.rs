@@ -497,7 +497,7 @@ impl Agent {
             }
             script_ends.send_replace(true);
         };
-        let succession = async {
+        let master_change = async {
             // A replica may be promoted for as long as it runs.
             while let Outcome::NotMaster | Outcome::HandedOver = self.make_way(&mut handover).await
             {
@@ -516,7 +516,7 @@ impl Agent {
             }
             false
         };
-        tokio::join!(succession, script).0
+        tokio::join!(master_change, script).0
     }
 
     /// Hands the role over once more if the server has got it since the hook ended, as one may that has not renounced it.

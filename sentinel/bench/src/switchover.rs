@@ -86,7 +86,7 @@ pub(crate) async fn run(programs: &Programs, wanted: &Switchover) -> Result<()> 
     ];
     let table = Table::new(&title, &head);
     let own = [programs.server().to_owned()];
-    let all = [Rules::Closed, Rules::Open];
+    let all = [Rules::Managed, Rules::Standalone];
     let mut beyond = 0;
     for rules in all
         .into_iter()
@@ -148,8 +148,8 @@ async fn measure(
     let (all, lost) = lost(&group, &accounts).await?;
     let shown = |percent| share(&gaps, percent).map_or_else(String::new, millis);
     let word = match rules {
-        Rules::Closed => "closed",
-        Rules::Open => "open",
+        Rules::Managed => "closed",
+        Rules::Standalone => "open",
     };
     table.row(&[
         word.to_owned(),

@@ -22,17 +22,17 @@ use crate::wire::{Wire, text};
 #[derive(Clone, Copy, Debug, Eq, PartialEq, ValueEnum)]
 pub(crate) enum Rules {
     /// They were told, as an operator does.
-    Closed,
+    Managed,
     /// They find out, as stock Sentinel does.
-    Open,
+    Standalone,
 }
 
 impl Rules {
     /// The master's name.
     const fn name(self) -> &'static str {
         match self {
-            Self::Closed => managed::NAME,
-            Self::Open => standalone::NAME,
+            Self::Managed => managed::NAME,
+            Self::Standalone => standalone::NAME,
         }
     }
 
@@ -64,7 +64,7 @@ impl Trio {
             "sentinel down-after-milliseconds {name} 1000\nsentinel parallel-syncs {name} 2"
         );
         let (servers, dukes, folder): (_, Vec<Server>, _) = match rules {
-            Rules::Closed => {
+            Rules::Managed => {
                 let options = Options {
                     server: server.to_owned(),
                     server_config: String::new(),
@@ -76,7 +76,7 @@ impl Trio {
                 let dukes = group.dukes.into_iter().map(|duke| duke.0);
                 (group.nodes, dukes.collect(), group.folder)
             }
-            Rules::Open => {
+            Rules::Standalone => {
                 let group =
                     standalone::Group::launch(folder, server, &[(Kind::Duke, duke); 3], &config);
                 group.settled();
@@ -96,7 +96,7 @@ impl Trio {
     /// Asks a Duke to move the master away from `old`.
     pub(crate) async fn order(&self, duke: SocketAddr, old: SocketAddr) -> Result<()> {
         let mut wire = Wire::connect(duke).await?;
-        if self.rules == Rules::Closed {
+        if self.rules == Rules::Managed {
             let (ip, port) = (old.ip().to_string(), old.port().to_string());
             wire.ask(&["AUTH", "operator", OPERATOR_PASSWORD]).await?;
             wire.ask(&["DUKE", "HANDOVER", &ip, &port]).await?;

@@ -6,14 +6,14 @@
 use std::collections::BTreeSet;
 
 use crate::{
-    closed::{Closed, durable::Durable, settings::Settings, view::View},
     id::ClientId,
     input::Input,
-    open::{Open, OpenView},
+    managed::{Managed, durable::Durable, settings::Settings, view::View},
     outbox::Outbox,
     output::Output,
     secret::Secrets,
     sentinel_conf::Conf,
+    standalone::{Standalone, StandaloneView},
     time::Time,
 };
 
@@ -23,8 +23,8 @@ pub struct Engine(Rules);
 
 #[derive(Debug)]
 enum Rules {
-    Closed(Box<Closed>),
-    Open(Box<Open>),
+    Managed(Box<Managed>),
+    Standalone(Box<Standalone>),
 }
 
 impl Engine {
@@ -38,33 +38,35 @@ impl Engine {
         seed: u64,
         now: Time,
     ) -> Self {
-        let closed = Closed::new(settings, secrets, kept, seed, now);
-        Self(Rules::Closed(Box::new(closed)))
+        let managed = Managed::new(settings, secrets, kept, seed, now);
+        Self(Rules::Managed(Box::new(managed)))
     }
 
     /// A Duke that watches whatever its sentinel.conf names, as stock Sentinel does. The conf is its
     /// memory, too: every [`Output::Persist`] holds the whole file as it is to be.
     #[must_use]
-    pub fn open(conf: Conf, seed: u64, now: Time) -> Self {
-        Self(Rules::Open(Box::new(Open::new(conf, seed, now))))
+    pub fn standalone(conf: Conf, seed: u64, now: Time) -> Self {
+        Self(Rules::Standalone(Box::new(Standalone::new(
+            conf, seed, now,
+        ))))
     }
 
     /// What a Duke of a closed group holds true now; an open one has as many beliefs as masters.
     #[must_use]
     pub fn view(&self) -> Option<View<'_>> {
         match &self.0 {
-            Rules::Closed(closed) => Some(closed.view()),
-            Rules::Open(_) => None,
+            Rules::Managed(managed) => Some(managed.view()),
+            Rules::Standalone(_) => None,
         }
     }
 
     /// What a Duke of open groups holds true now of the master of this name, if it watches one; none for a
     /// closed one.
     #[must_use]
-    pub fn view_of(&self, master: &str) -> Option<OpenView<'_>> {
+    pub fn view_of(&self, master: &str) -> Option<StandaloneView<'_>> {
         match &self.0 {
-            Rules::Closed(_) => None,
-            Rules::Open(open) => open.view(master),
+            Rules::Managed(_) => None,
+            Rules::Standalone(standalone) => standalone.view(master),
         }
     }
 
@@ -72,8 +74,8 @@ impl Engine {
     #[must_use]
     pub fn metrics(&self) -> Option<String> {
         match &self.0 {
-            Rules::Closed(closed) => Some(closed.metrics()),
-            Rules::Open(_) => None,
+            Rules::Managed(managed) => Some(managed.metrics()),
+            Rules::Standalone(_) => None,
         }
     }
 
@@ -81,8 +83,8 @@ impl Engine {
     #[cfg(feature = "mutation")]
     pub fn mutate(&mut self, mutant: crate::Mutant) {
         match &mut self.0 {
-            Rules::Closed(closed) => closed.broken.set(mutant),
-            Rules::Open(open) => open.broken.set(mutant),
+            Rules::Managed(managed) => managed.broken.set(mutant),
+            Rules::Standalone(standalone) => standalone.broken.set(mutant),
         }
     }
 
@@ -99,23 +101,23 @@ impl Engine {
     #[must_use]
     pub fn needs_sync(&self) -> bool {
         match &self.0 {
-            Rules::Closed(closed) => closed.needs_sync(),
-            Rules::Open(_) => true,
+            Rules::Managed(managed) => managed.needs_sync(),
+            Rules::Standalone(_) => true,
         }
     }
 
     pub(crate) fn outbox(&self) -> &Outbox {
         match &self.0 {
-            Rules::Closed(closed) => closed.outbox(),
-            Rules::Open(open) => open.outbox(),
+            Rules::Managed(managed) => managed.outbox(),
+            Rules::Standalone(standalone) => standalone.outbox(),
         }
     }
 
     /// Drops all that waits for the disk to be said to these clients, who are about to be cut off.
     pub(crate) fn forget_clients(&mut self, clients: &BTreeSet<ClientId>) {
         match &mut self.0 {
-            Rules::Closed(closed) => closed.forget_clients(clients),
-            Rules::Open(open) => open.forget_clients(clients),
+            Rules::Managed(managed) => managed.forget_clients(clients),
+            Rules::Standalone(standalone) => standalone.forget_clients(clients),
         }
     }
 
@@ -123,32 +125,32 @@ impl Engine {
     #[must_use]
     pub fn is_privileged(&self, client: ClientId) -> bool {
         match &self.0 {
-            Rules::Closed(closed) => closed.is_privileged(client),
-            Rules::Open(_) => false,
+            Rules::Managed(managed) => managed.is_privileged(client),
+            Rules::Standalone(_) => false,
         }
     }
 
     /// Takes one thing that happened.
     pub fn handle(&mut self, now: Time, input: Input) {
         match &mut self.0 {
-            Rules::Closed(closed) => closed.handle(now, input),
-            Rules::Open(open) => open.handle(now, input),
+            Rules::Managed(managed) => managed.handle(now, input),
+            Rules::Standalone(standalone) => standalone.handle(now, input),
         }
     }
 
     /// Lets time pass.
     pub fn tick(&mut self, now: Time) {
         match &mut self.0 {
-            Rules::Closed(closed) => closed.tick(now),
-            Rules::Open(open) => open.tick(now),
+            Rules::Managed(managed) => managed.tick(now),
+            Rules::Standalone(standalone) => standalone.tick(now),
         }
     }
 
     /// The next thing to do, if it may be done yet.
     pub fn poll(&mut self) -> Option<Output> {
         match &mut self.0 {
-            Rules::Closed(closed) => closed.poll(),
-            Rules::Open(open) => open.poll(),
+            Rules::Managed(managed) => managed.poll(),
+            Rules::Standalone(standalone) => standalone.poll(),
         }
     }
 
@@ -156,8 +158,8 @@ impl Engine {
     #[must_use]
     pub fn deadline(&self) -> Option<Time> {
         match &self.0 {
-            Rules::Closed(closed) => closed.deadline(),
-            Rules::Open(open) => open.deadline(),
+            Rules::Managed(managed) => managed.deadline(),
+            Rules::Standalone(standalone) => standalone.deadline(),
         }
     }
 }

@@ -44,28 +44,22 @@
 
 mod acl;
 mod boundary;
-mod closed;
 pub mod driver;
 mod engine;
 mod group;
 mod info;
 mod link;
+mod managed;
 mod mutation;
-mod open;
 mod outbox;
 pub mod sentinel_conf;
 mod session;
+mod standalone;
 mod words;
 
 use boundary::{id, input, output, secret, time};
 use session::{question, subscription};
 
-pub use closed::{
-    address::{ExternalAddress, ExternalAddressError},
-    durable::{Durable, DurableError},
-    settings,
-    view::View,
-};
 pub use engine::Engine;
 pub use group::{
     history::Record,
@@ -73,8 +67,14 @@ pub use group::{
 };
 pub use id::{ClientId, LinkId, RequestId, ScriptId};
 pub use input::{ClientInput, DiskInput, ErrandInput, Input, LinkError, LinkInput, ScriptEnd};
+pub use managed::{
+    address::{ExternalAddress, ExternalAddressError},
+    durable::{Durable, DurableError},
+    settings,
+    view::View,
+};
 pub use mutation::{DriverMutant, Mutant};
-pub use open::OpenView;
 pub use output::{Control, Errand, LogLevel, Output};
 pub use secret::Secrets;
+pub use standalone::StandaloneView;
 pub use time::Time;

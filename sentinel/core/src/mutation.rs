@@ -72,9 +72,9 @@ pub enum Mutant {
     /// A Duke takes its turn to stand for election three seconds late.
     StandLate,
     /// Nodes that an election has set aside are told to follow the master of before.
-    SteerAside,
+    RepointAside,
     /// Orders are given whether or not a majority believes in the master.
-    SteerInMinority,
+    RepointInMinority,
     /// Where replicas confirm writes, one of those that have to be heard is not waited for.
     TrustFewerWitnesses,
     /// A replica that this Duke did not see start counts as having all that it ever confirmed.

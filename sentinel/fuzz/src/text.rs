@@ -10,7 +10,7 @@ use duke_resp::Bytes;
 /// What an engine of an open group writes when it starts, or when it is told to.
 fn written(conf: Conf) -> Option<String> {
     let (client, now) = (ClientId(1), Time::default());
-    let mut engine = Engine::open(conf, 7, now);
+    let mut engine = Engine::standalone(conf, 7, now);
     let address = SocketAddr::from((Ipv4Addr::LOCALHOST, 7));
     engine.handle(now, Input::Client(client, ClientInput::Joined(address)));
     let words = ["SENTINEL", "FLUSHCONFIG"].map(Bytes::from).to_vec();

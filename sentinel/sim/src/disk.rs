@@ -42,10 +42,10 @@ impl Kept {
     /// Nothing, if the file tells of no group any more.
     fn read(group: Group, text: &str) -> Option<Self> {
         match group {
-            Group::Closed => Some(Self::of(
+            Group::Managed => Some(Self::of(
                 &Durable::read(text).expect("the engine reads what it wrote"),
             )),
-            Group::Open => {
+            Group::Standalone => {
                 Self::of_conf(&Conf::read(text, &[]).expect("the engine reads what it wrote"))
             }
         }
@@ -220,7 +220,7 @@ mod tests {
     #[test]
     fn only_what_was_acknowledged_survives_for_certain() {
         for lucky in [false, true] {
-            let mut disk = Disk::new(Group::Closed);
+            let mut disk = Disk::new(Group::Managed);
             assert!(disk.save(1, state(1), true));
             assert_eq!(disk.written(), Some(1));
             assert!(disk.save(2, state(2), true));

@@ -110,7 +110,7 @@ impl Kind {
     ];
 
     /// Those that only closed groups are asked to bear; [`Self::FailDisk`] open ones, too, but seldom.
-    pub const CLOSED: [Self; 5] = [
+    pub const MANAGED: [Self; 5] = [
         Self::FailDisk,
         Self::Recycle,
         Self::Impostor,

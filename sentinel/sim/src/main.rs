@@ -113,9 +113,9 @@ struct Kind {
 impl Kind {
     fn group(self) -> Group {
         if self.open {
-            Group::Open
+            Group::Standalone
         } else {
-            Group::Closed
+            Group::Managed
         }
     }
 
@@ -335,8 +335,8 @@ fn bench(seconds: u64, kind: Kind) -> Result<ExitCode> {
     let (group, shard) = (kind.group(), kind.options(0, None).shard);
     // Dukes of an open group look for replicas each ten seconds.
     let first = match group {
-        Group::Closed => 5 * SECOND,
-        Group::Open => 30 * SECOND,
+        Group::Managed => 5 * SECOND,
+        Group::Standalone => 30 * SECOND,
     };
     let mut out = io::stdout().lock();
     for writes in [0, 10] {

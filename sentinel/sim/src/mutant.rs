@@ -17,7 +17,7 @@ pub enum Mutation {
 
 impl Mutation {
     /// Those of a closed group.
-    pub const CLOSED: [Self; 29] = [
+    pub const MANAGED: [Self; 29] = [
         Self::Driver(DriverMutant::AcknowledgeEarly),
         Self::Driver(DriverMutant::ForgetEpochs),
         Self::Engine(Mutant::BelieveAbsurdEpochs),
@@ -43,7 +43,7 @@ impl Mutation {
         Self::Engine(Mutant::RelyOnFailingDisk),
         Self::Engine(Mutant::StandAgainInEpoch),
         Self::Engine(Mutant::StandLate),
-        Self::Engine(Mutant::SteerInMinority),
+        Self::Engine(Mutant::RepointInMinority),
         Self::Engine(Mutant::TrustFewerWitnesses),
         Self::Engine(Mutant::VoteTwice),
         Self::Engine(Mutant::VoteWithoutMemory),
@@ -56,7 +56,7 @@ impl Mutation {
     pub const TOLD: [Self; 4] = [
         Self::Engine(Mutant::PassOverHeir),
         Self::Engine(Mutant::PromoteLeftBehind),
-        Self::Engine(Mutant::SteerAside),
+        Self::Engine(Mutant::RepointAside),
         Self::Engine(Mutant::TrustUnseenProcesses),
     ];
 
@@ -68,7 +68,7 @@ impl Mutation {
     ];
 
     /// Those of an open group.
-    pub const OPEN: [Self; 14] = [
+    pub const STANDALONE: [Self; 14] = [
         Self::Driver(DriverMutant::AcknowledgeEarly),
         Self::Driver(DriverMutant::ForgetEpochs),
         Self::Engine(Mutant::HearOlderMasters),
@@ -89,8 +89,8 @@ impl Mutation {
     #[must_use]
     pub const fn of(group: Group) -> &'static [Self] {
         match group {
-            Group::Closed => &Self::CLOSED,
-            Group::Open => &Self::OPEN,
+            Group::Managed => &Self::MANAGED,
+            Group::Standalone => &Self::STANDALONE,
         }
     }
 }
@@ -109,9 +109,9 @@ impl FromStr for Mutation {
 
     fn from_str(name: &str) -> Result<Self, String> {
         let all = || {
-            Self::CLOSED
+            Self::MANAGED
                 .into_iter()
-                .chain(Self::OPEN)
+                .chain(Self::STANDALONE)
                 .chain(Self::TIMED)
                 .chain(Self::TOLD)
                 .chain(Self::SHARD)

@@ -269,12 +269,12 @@ impl Options {
         // Of a generator of their own, so that all other seeds mean what they meant before these were thought of.
         let mut late = ChaCha8Rng::seed_from_u64(seed ^ 0x10c4);
         if late.random_bool(0.4) {
-            let more = Kind::CLOSED.into_iter();
+            let more = Kind::MANAGED.into_iter();
             faults.extend(more.filter(|_| late.random_bool(0.4)));
         }
         Self {
             seed,
-            group: Group::Closed,
+            group: Group::Managed,
             shard: None,
             dukes,
             spares: 0,
@@ -319,7 +319,7 @@ impl Options {
     /// What `seed` stands for with an open group. Nothing is tried of which stock Sentinel's protocol promises
     /// nothing: a sentinel that loses its file, and strangers that speak its language.
     #[must_use]
-    pub fn open(seed: u64) -> Self {
+    pub fn standalone(seed: u64) -> Self {
         let base = Self::base(seed);
         let mut rng = ChaCha8Rng::seed_from_u64(seed ^ 0x0be4);
         let dukes = pick(&mut rng, &[3, 3, 3, 5]);
@@ -332,7 +332,7 @@ impl Options {
         let down_after = pick(&mut rng, &[300, 1_000, 1_000, 3_000]).max(6 * slowest / MILLI);
         let mut faults = base.faults.clone();
         faults.retain(|kind| {
-            !matches!(kind, Kind::WipeDuke | Kind::Stranger) && !Kind::CLOSED.contains(kind)
+            !matches!(kind, Kind::WipeDuke | Kind::Stranger) && !Kind::MANAGED.contains(kind)
         });
         if ChaCha8Rng::seed_from_u64(seed ^ 0xd15c).random_bool(0.25) {
             faults.push(Kind::FailDisk);
@@ -348,7 +348,7 @@ impl Options {
             faults.extend(DUKE_FAULTS.into_iter().filter(|_| rng.random_bool(0.4)));
         }
         Self {
-            group: Group::Open,
+            group: Group::Standalone,
             dukes,
             nodes: base.nodes.max(2),
             quorum,
@@ -366,8 +366,8 @@ impl Options {
     #[must_use]
     pub fn of(group: Group, seed: u64) -> Self {
         match group {
-            Group::Closed => Self::swarm(seed),
-            Group::Open => Self::open(seed),
+            Group::Managed => Self::swarm(seed),
+            Group::Standalone => Self::standalone(seed),
         }
     }
 
@@ -431,7 +431,7 @@ impl Options {
             replication_timeout: 3 * SECOND,
             persistence: Persistence::Log,
             chaos: 2_500 * MILLI,
-            ..Self::at_rest(Group::Closed, 1)
+            ..Self::at_rest(Group::Managed, 1)
         }
     }
 

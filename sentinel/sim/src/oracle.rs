@@ -22,7 +22,7 @@
 //!
 //! Of open ones the same about votes and what is believed, but only what stock's protocol can promise:
 //!
-//! - [`open`]: epochs never go back, neither in the file nor over a crash; whoever promotes was elected, or told
+//! - [`standalone`]: epochs never go back, neither in the file nor over a crash; whoever promotes was elected, or told
 //!   to; orders and names are of masters the file knows.
 //! - [`claim`]: nobody who answered in the same election has a better claim, as stock sees it, than who is promoted.
 
@@ -31,10 +31,10 @@ mod bounded;
 mod claim;
 mod emptier;
 mod needless;
-mod open;
 mod order;
 mod promotion;
 mod shard;
+mod standalone;
 mod trust;
 mod vote;
 
@@ -45,8 +45,8 @@ use std::{
 
 use duke_core::{View, settings::Durability};
 
-use self::open::Floor;
 pub(crate) use self::order::Order;
+use self::standalone::Floor;
 use crate::{
     disk::Kept,
     history::History,
@@ -192,13 +192,13 @@ impl Oracle {
             confirms: options.confirmations.is_some(),
             durability: options.durability,
             majority: match options.group {
-                Group::Closed => (options.dukes / 2 + 1).max(options.majority()),
-                Group::Open => options.majority().max(options.quorum),
+                Group::Managed => (options.dukes / 2 + 1).max(options.majority()),
+                Group::Standalone => options.majority().max(options.quorum),
             },
             needed: match options.group {
-                Group::Closed if options.spares > 0 => 1,
-                Group::Closed => options.majority(),
-                Group::Open => options.majority().max(options.quorum),
+                Group::Managed if options.spares > 0 => 1,
+                Group::Managed => options.majority(),
+                Group::Standalone => options.majority().max(options.quorum),
             },
             trust: options.down_after * MILLI * 4 / 5,
             awaited: options.failover_timeout * MILLI * 4 / 5,

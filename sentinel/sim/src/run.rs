@@ -137,9 +137,9 @@ impl fmt::Display for Verdict {
                 .map(|mutation| format!(" --mutant {mutation}"))
                 .unwrap_or_default();
             let open = match options.group {
-                Group::Closed if options.shard.is_some() => " --shard",
-                Group::Closed => "",
-                Group::Open => " --open",
+                Group::Managed if options.shard.is_some() => " --shard",
+                Group::Managed => "",
+                Group::Standalone => " --open",
             };
             let machines = if options.has_machine_faults() {
                 " --machines"

@@ -11,8 +11,8 @@ mod command;
 mod hold;
 mod info;
 mod lineage;
-mod open;
 mod shard;
+mod standalone;
 
 use std::net::SocketAddr;
 
@@ -31,8 +31,8 @@ pub(crate) use self::{
     access::{Access, PASSWORD, Rejection, no_login, wrong_password},
     hold::{Hold, Postponed},
     lineage::{Answer, Backlog},
-    open::Open,
     shard::{Member, detachment},
+    standalone::Standalone,
 };
 
 /// Whom a server follows.
@@ -217,7 +217,7 @@ pub(crate) struct Server {
     /// Writes whose clients wait until enough replicas have them.
     pub(crate) unconfirmed: Vec<(ConnectionId, Place)>,
     /// What is different in an open group.
-    pub(crate) open: Open,
+    pub(crate) standalone: Standalone,
     /// Set in Cluster mode.
     pub(crate) member: Option<Member>,
     queued: Vec<(ConnectionId, Vec<Vec<Bytes>>)>,
@@ -288,7 +288,7 @@ impl Server {
             admitted: Vec::new(),
             hold: Hold::default(),
             unconfirmed: Vec::new(),
-            open: Open::default(),
+            standalone: Standalone::default(),
             member: None,
             queued: Vec::new(),
             info: None,
@@ -337,7 +337,7 @@ impl Server {
         self.unconfirmed.clear();
         self.hold.end();
         self.followers.clear();
-        if self.open.group == Group::Open {
+        if self.standalone.group == Group::Standalone {
             self.take_written_role(kept, history);
         }
         self.changed();
@@ -445,7 +445,7 @@ impl Server {
     pub(crate) fn forget(&mut self, connection: ConnectionId) {
         self.queued.retain(|(id, _)| *id != connection);
         self.admitted.retain(|id| *id != connection);
-        self.open.forget(connection);
+        self.standalone.forget(connection);
         self.hold.postponed.retain(|(id, _)| *id != connection);
         self.unconfirmed.retain(|(id, _)| *id != connection);
         self.followers

@@ -122,10 +122,10 @@ impl Story {
             count.with_context(|| format!("'{word}' is not {name}1 to {name}{HOSTS_MAX}"))
         };
         let (group, prelude): (Group, &[&str]) = match verb {
-            "fresh" => (Group::Closed, &[]),
-            "group" | "redis" | "valkey" => (Group::Closed, &["seed n1", "run 3s"]),
+            "fresh" => (Group::Managed, &[]),
+            "group" | "redis" | "valkey" => (Group::Managed, &["seed n1", "run 3s"]),
             // Replicas are found by the master's second INFO.
-            "open" => (Group::Open, &["run 15s"]),
+            "open" => (Group::Standalone, &["run 15s"]),
             _ => bail!("a story begins with its group, not with '{verb}'"),
         };
         let shard = match verb {

@@ -14,12 +14,12 @@ mod health;
 mod machine;
 mod name;
 mod node;
-mod open;
 mod operator;
 mod peace;
 mod roster;
 mod script;
 mod shard;
+mod standalone;
 mod stranger;
 mod trouble;
 
@@ -256,14 +256,14 @@ impl World {
     }
 
     fn begin(&mut self) {
-        let (closed, able) = (!self.is_open(), self.options.hands_over);
+        let (managed, able) = (!self.is_open(), self.options.hands_over);
         for server in &mut self.nodes {
             // Those of a closed group are new enough; their Dukes may lack the right.
-            server.hold.known = closed || able;
+            server.hold.known = managed || able;
             server.hold.allowed = able;
         }
         if self.is_open() {
-            self.open_servers();
+            self.standalone_servers();
         }
         self.begin_shard();
         for duke in 0..self.options.dukes {

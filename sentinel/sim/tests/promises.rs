@@ -12,7 +12,7 @@ const MUTANT_SEEDS: u64 = 12_000;
 /// engine makes other seeds of them: `duke-sim mutants` finds those.
 const TELLING_SEEDS: [u64; 4] = [224, 880, 1762, 5732];
 
-const GROUPS: [Group; 2] = [Group::Closed, Group::Open];
+const GROUPS: [Group; 2] = [Group::Managed, Group::Standalone];
 
 fn with(group: Group, seed: u64, mutation: Mutation) -> Options {
     Options {
@@ -44,8 +44,8 @@ fn a_run_is_the_same_twice_to_the_byte() {
 #[test]
 fn every_seed_that_showed_a_bug_passes() {
     let seeds = [
-        (Group::Closed, include_str!("../seeds.txt")),
-        (Group::Open, include_str!("../open-seeds.txt")),
+        (Group::Managed, include_str!("../seeds.txt")),
+        (Group::Standalone, include_str!("../open-seeds.txt")),
     ];
     for (group, text) in seeds {
         let mut count = 0;
@@ -117,12 +117,12 @@ fn machines_fail_in_some_seeds_but_in_none_that_the_mutants_need() {
 
 #[test]
 fn every_broken_rule_of_closed_groups_is_noticed() {
-    every_broken_rule_is_noticed(Group::Closed);
+    every_broken_rule_is_noticed(Group::Managed);
 }
 
 #[test]
 fn every_broken_rule_of_open_groups_is_noticed() {
-    every_broken_rule_is_noticed(Group::Open);
+    every_broken_rule_is_noticed(Group::Standalone);
 }
 
 fn every_broken_rule_is_noticed(group: Group) {

@@ -19,7 +19,7 @@ const LONGEST_KUBELET_PAUSE: Duration = Duration::from_secs(8);
 
 /// What was found out about nodes' kubelets.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Inquiry {
+pub struct KubeletProbe {
     /// What each of them had said.
     pub found: BTreeMap<String, Kubelet>,
     at: Instant,
@@ -27,7 +27,7 @@ pub struct Inquiry {
     repeated: u32,
 }
 
-impl Inquiry {
+impl KubeletProbe {
     /// What is found now, after what was `known`.
     #[must_use]
     pub fn of(found: BTreeMap<String, Kubelet>, known: Option<&Self>, now: Instant) -> Self {
@@ -58,7 +58,7 @@ pub struct Observations {
     /// What the cluster's controllers complain of, by the uid of the object.
     pub warnings: BTreeMap<String, Warning>,
     /// What was found when the kubelets of vanished data nodes were asked about last.
-    pub kubelets: Option<Inquiry>,
+    pub kubelets: Option<KubeletProbe>,
     /// Volume claims that were there before the group's StatefulSet was made, by uid.
     pub older_claims: BTreeSet<String>,
     /// What the agents reported last.
@@ -76,7 +76,7 @@ mod tests {
         let nodes = ["node-1".to_owned()];
         let found: BTreeMap<_, _> = [("node-1".to_owned(), Kubelet::NotReady)].into();
         let begun = Instant::now();
-        let mut known: Option<Inquiry> = None;
+        let mut known: Option<KubeletProbe> = None;
         let asked: Vec<u64> = (0..32)
             .filter(|second| {
                 let now = begun + Duration::from_secs(*second);
@@ -86,7 +86,7 @@ mod tests {
                 {
                     return false;
                 }
-                known = Some(Inquiry::of(found.clone(), known.as_ref(), now));
+                known = Some(KubeletProbe::of(found.clone(), known.as_ref(), now));
                 true
             })
             .collect();
@@ -95,7 +95,7 @@ mod tests {
         let known = known.unwrap();
         assert!(known.answers(&nodes, now));
         assert!(!known.answers(&["node-2".to_owned()], now));
-        let news = Inquiry::of(
+        let news = KubeletProbe::of(
             [("node-1".to_owned(), Kubelet::Gone)].into(),
             Some(&known),
             now,

@@ -61,10 +61,10 @@ impl Gate {
             } else if let Ok((found, is_certain)) = self.sweep(server).await {
                 let is_proven = is_certain || was_suspicious;
                 was_suspicious = found.is_some();
-                if let Some(client) = found.filter(|_| is_proven && swept == Some(seen.reigns)) {
+                if let Some(client) = found.filter(|_| is_proven && swept == Some(seen.terms)) {
                     status.note_bypass(client);
                 }
-                swept = Some(seen.reigns);
+                swept = Some(seen.terms);
             }
             status.set_swept(swept.is_some());
             drop(timeout(PERIOD, view.wait_for(|it| it.master_id != seen.master_id)).await);

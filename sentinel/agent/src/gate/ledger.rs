@@ -26,9 +26,9 @@ const PENDING_MAX: usize = 1024;
 
 /// What a majority of the Dukes reported while it named this server master.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub(super) struct Mandate {
+pub(super) struct Authorisation {
     /// The server's replication ID before the Dukes were asked. The count may have risen since an earlier reign.
-    pub(super) reign: Id,
+    pub(super) term: Id,
     /// The other servers that an election would count.
     pub(super) members: BTreeSet<IpAddr>,
     pub(super) confirmations: usize,
@@ -47,7 +47,7 @@ pub(super) struct Ledger {
     /// The latest sample of the local server. Pending offsets are under its replication ID.
     last: Sample,
     /// The replication ID under which the server was last master in this session.
-    reign: Option<Id>,
+    term: Option<Id>,
     pending: VecDeque<Pending>,
     /// The highest offset under the current replication ID that enough members have reported.
     confirmed: Option<u64>,
@@ -59,7 +59,7 @@ impl Ledger {
     pub(super) fn new(first: Sample) -> Self {
         Self {
             last: first,
-            reign: first.is_master.then_some(first.id),
+            term: first.is_master.then_some(first.id),
             pending: VecDeque::new(),
             confirmed: None,
             peers: BTreeMap::new(),
@@ -74,7 +74,7 @@ impl Ledger {
         let has_all = next.reach(&last.id) >= Some(last.offset);
         if next.run_id != last.run_id {
             false
-        } else if self.reign.is_none() {
+        } else if self.term.is_none() {
             // A replica with a new ID may have been master under that ID.
             same_link && has_all && (next.id == last.id || next.is_master)
         } else {
@@ -95,7 +95,7 @@ impl Ledger {
         }
         self.last = sample;
         if sample.is_master {
-            self.reign = Some(sample.id);
+            self.term = Some(sample.id);
         }
         let Some((ticket, since)) = replies else {
             return;
@@ -119,13 +119,18 @@ impl Ledger {
     }
 
     /// Releases what is confirmed. Returns the highest ticket among it, and when its oldest reply was read.
-    pub(super) fn release(&mut self, mandate: Option<&Mandate>) -> Option<(Ticket, Instant)> {
+    pub(super) fn release(
+        &mut self,
+        authorisation: Option<&Authorisation>,
+    ) -> Option<(Ticket, Instant)> {
         let since = self.pending.front()?.since;
-        let confirmed = match self.reign {
+        let confirmed = match self.term {
             None => u64::MAX,
-            Some(reign) => {
-                let mandate = mandate.filter(|it| it.reign == reign);
-                self.confirmed = self.confirmed.max(mandate.and_then(|it| self.count(it)));
+            Some(term) => {
+                let authorisation = authorisation.filter(|it| it.term == term);
+                self.confirmed = self
+                    .confirmed
+                    .max(authorisation.and_then(|it| self.count(it)));
                 self.confirmed?
             }
         };
@@ -134,8 +139,9 @@ impl Ledger {
     }
 
     /// The highest offset that enough members have.
-    fn count(&mut self, mandate: &Mandate) -> Option<u64> {
-        self.peers.retain(|host, _| mandate.members.contains(host));
+    fn count(&mut self, authorisation: &Authorisation) -> Option<u64> {
+        self.peers
+            .retain(|host, _| authorisation.members.contains(host));
         let reaches = self.peers.values().filter_map(|peer| {
             let reach = self.reach_of(peer)?;
             Some((peer.run_id, reach))
@@ -144,7 +150,7 @@ impl Ledger {
         let by_process: BTreeMap<Id, u64> = reaches.collect();
         let mut offsets: Vec<u64> = by_process.into_values().collect();
         offsets.sort_unstable();
-        let needed = mandate.confirmations.max(1);
+        let needed = authorisation.confirmations.max(1);
         offsets.into_iter().nth_back(needed - 1)
     }
 
@@ -162,13 +168,13 @@ impl Ledger {
     }
 
     /// Whether enough other members have reported at least as much as this one, so that its last answer was not needed.
-    pub(super) fn is_outrun(&self, host: IpAddr, mandate: &Mandate) -> bool {
+    pub(super) fn is_outrun(&self, host: IpAddr, authorisation: &Authorisation) -> bool {
         let Some(reach) = self.peers.get(&host).and_then(|it| self.reach_of(it)) else {
             return false;
         };
         let others = self.peers.iter().filter(|(other, _)| **other != host);
         let ahead = others.filter(|(_, peer)| self.reach_of(peer) >= Some(reach));
-        ahead.count() >= mandate.confirmations.max(1)
+        ahead.count() >= authorisation.confirmations.max(1)
     }
 
     /// When the oldest unconfirmed reply was read. It counts even if its client has given up.
@@ -182,6 +188,6 @@ impl Ledger {
 
     /// Whether the server was master in this session, and no longer is.
     pub(super) const fn is_demoted(&self) -> bool {
-        self.reign.is_some() && !self.last.is_master
+        self.term.is_some() && !self.last.is_master
     }
 }

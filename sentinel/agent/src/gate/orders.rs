@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use tokio::sync::watch;
 
 use super::config::Config;
-use super::ledger::Mandate;
+use super::ledger::Authorisation;
 use super::sample::Id;
 
 /// From the main thread to the worker.
@@ -15,9 +15,9 @@ pub(super) struct Orders {
     /// `None` closes the gate.
     pub(super) config: Option<Config>,
     /// Its count is 0 if the Dukes have none.
-    pub(super) mandate: Option<Mandate>,
+    pub(super) authorisation: Option<Authorisation>,
     /// Where the clients of a reign that has ended go, and the number of that reign. Without one they wait.
-    pub(super) detour: Option<(u64, Detour)>,
+    pub(super) redirect: Option<(u64, Redirect)>,
     pub(super) max_clients: Option<usize>,
     /// The server's `tcp-keepalive`, in seconds.
     pub(super) keepalive: Option<u64>,
@@ -36,7 +36,7 @@ impl Orders {
 }
 
 #[derive(Debug)]
-pub(super) enum Detour {
+pub(super) enum Redirect {
     /// To the gate of the new master. The connections end between two requests when `round` is dropped.
     Successor {
         master: IpAddr,
@@ -64,7 +64,7 @@ impl fmt::Debug for Login {
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub(super) struct View {
     /// How often the server was seen to become master.
-    pub(super) reigns: u64,
+    pub(super) terms: u64,
     /// The server's replication ID, while it is master.
     pub(super) master_id: Option<Id>,
     /// Whether replies are overdue, because the replicas or the server do not answer.

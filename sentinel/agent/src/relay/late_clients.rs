@@ -62,7 +62,7 @@ impl LateClients {
         monitor.wait_until(has_role).await;
         tokio::select! {
             biased;
-            () = monitor.wait_until(|it| it.has_reigned_since(0)) => {}
+            () = monitor.wait_until(|it| it.has_been_master_since(0)) => {}
             _ = timeout(WATCH, self.cut_off_writers()) => {}
         }
     }

@@ -25,12 +25,12 @@ struct Scene {
 
 impl Scene {
     /// One Duke of its own that watches a master named lake.
-    fn open(limits: Limits) -> Self {
+    fn standalone(limits: Limits) -> Self {
         let conf = Conf::read("sentinel monitor lake 127.0.0.1 7 1\n", &[]).unwrap();
-        Self::new(Engine::open(conf, 1, Time::default()), limits)
+        Self::new(Engine::standalone(conf, 1, Time::default()), limits)
     }
 
-    fn closed(limits: Limits) -> Self {
+    fn managed(limits: Limits) -> Self {
         let settings = settings::parse("duke group lake\nduke state /state\n").unwrap();
         let secrets = Secrets {
             admin: "secret".to_owned(),
@@ -155,7 +155,7 @@ impl Scene {
 
 #[test]
 fn a_question_with_nothing_before_it_needs_no_engine() {
-    let mut scene = Scene::open(Limits::default());
+    let mut scene = Scene::standalone(Limits::default());
     let client = scene.join(1).unwrap();
     assert_eq!(scene.ask(client, &[QUESTION]), (LAKE.to_owned(), false));
     let twice = LAKE.repeat(2);
@@ -176,7 +176,7 @@ fn a_question_with_nothing_before_it_needs_no_engine() {
 
 #[test]
 fn whoever_lost_a_right_is_answered_by_the_engine() {
-    let mut scene = Scene::open(Limits::default());
+    let mut scene = Scene::standalone(Limits::default());
     let client = scene.join(1).unwrap();
     let other = scene.join(2).unwrap();
     assert!(!scene.ask(client, &[QUESTION]).1);
@@ -187,7 +187,7 @@ fn whoever_lost_a_right_is_answered_by_the_engine() {
 
 #[test]
 fn of_states_that_wait_only_the_newest_is_written() {
-    let mut scene = Scene::closed(Limits::default());
+    let mut scene = Scene::managed(Limits::default());
     let operator = scene.join(1).unwrap();
     scene.ask(operator, &["AUTH operator secret"]);
     scene.slow = true;
@@ -209,7 +209,7 @@ fn time_goes_on_within_a_batch_in_which_a_subscriber_is_dropped() {
         buffer_bytes_max: 100,
         ..Limits::default()
     };
-    let mut scene = Scene::open(limits);
+    let mut scene = Scene::standalone(limits);
     let (client, deaf) = (scene.join(1).unwrap(), scene.join(2).unwrap());
     scene.ask(deaf, &["PSUBSCRIBE *"]);
     scene.deaf = Some(deaf);
@@ -228,7 +228,7 @@ fn requests_wait_while_much_waits_for_the_disk() {
         held_max: 3,
         ..Limits::default()
     };
-    let mut scene = Scene::closed(limits);
+    let mut scene = Scene::managed(limits);
     let operator = scene.join(1).unwrap();
     scene.ask(operator, &["AUTH operator secret"]);
     scene.slow = true;
@@ -252,7 +252,7 @@ fn a_stranger_who_waits_for_a_disk_that_hangs_keeps_others_out_for_a_second() {
         held_max: 3,
         ..Limits::default()
     };
-    let mut scene = Scene::closed(limits);
+    let mut scene = Scene::managed(limits);
     let [operator, stranger, other] = [1, 2, 3].map(|last| scene.join(last).unwrap());
     scene.ask(operator, &["AUTH operator secret"]);
     scene.slow = true;
@@ -270,7 +270,7 @@ fn subscribers_who_wait_for_it_are_given_five_seconds() {
         held_max: 3,
         ..Limits::default()
     };
-    let mut scene = Scene::open(limits);
+    let mut scene = Scene::standalone(limits);
     let [first, second, one, other] = [1, 2, 3, 4].map(|last| scene.join(last).unwrap());
     for subscriber in [one, other] {
         scene.ask(subscriber, &["PSUBSCRIBE * +* +s*"]);
@@ -289,7 +289,7 @@ fn strangers_cannot_take_the_places_of_the_group() {
         reserved: 3,
         ..Limits::default()
     };
-    let mut scene = Scene::closed(limits);
+    let mut scene = Scene::managed(limits);
     let strangers = [scene.join(1), scene.join(1)].map(Option::unwrap);
     assert_eq!(scene.ask(strangers[0], &["PING"]).0, "+PONG\r\n");
     let operator = scene.join(2).unwrap();
@@ -315,7 +315,7 @@ fn strangers_cannot_take_the_places_of_the_group() {
 
 #[test]
 fn whoever_quits_is_forgotten() {
-    let mut scene = Scene::closed(Limits::default());
+    let mut scene = Scene::managed(Limits::default());
     let client = scene.join(1).unwrap();
     for _ in 0..3 {
         let other = scene.join(2).unwrap();
@@ -327,7 +327,7 @@ fn whoever_quits_is_forgotten() {
 
 #[test]
 fn a_server_that_speaks_unasked_is_left() {
-    let mut scene = Scene::open(Limits::default());
+    let mut scene = Scene::standalone(Limits::default());
     scene.driver.tick(Time::from_millis(1));
     scene.drain();
     let link = scene.links[0];
@@ -341,7 +341,7 @@ fn a_server_that_speaks_unasked_is_left() {
 
 #[test]
 fn a_member_changes_lanes_only_when_nothing_of_it_waits_in_the_other() {
-    let mut scene = Scene::closed(Limits::default());
+    let mut scene = Scene::managed(Limits::default());
     let client = scene.join(1).unwrap();
     scene.ask(client, &["AUTH operator wrong"]);
     assert_eq!(scene.driver.lane(client), Lane::Public);
@@ -357,7 +357,7 @@ fn a_member_changes_lanes_only_when_nothing_of_it_waits_in_the_other() {
 
 #[test]
 fn of_requests_that_wait_only_large_ones_of_strangers_are_dropped() {
-    let mut scene = Scene::closed(Limits::default());
+    let mut scene = Scene::managed(Limits::default());
     let member = scene.join(1).unwrap();
     scene.ask(member, &["AUTH operator secret"]);
     let long = format!("PING{}", " a".repeat(1000));
@@ -387,7 +387,7 @@ const GREETING: [&str; 6] = [
 
 #[test]
 fn all_clients_may_greet_at_once() {
-    let mut scene = Scene::open(Limits::default());
+    let mut scene = Scene::standalone(Limits::default());
     let herd: Vec<_> = (0..10_000).map(|_| scene.join(1).unwrap()).collect();
     for client in &herd {
         scene.receive(*client, &GREETING);
@@ -397,7 +397,7 @@ fn all_clients_may_greet_at_once() {
 
 #[test]
 fn strangers_that_idle_in_the_middle_of_a_request_have_no_greeting_dropped() {
-    let mut scene = Scene::open(Limits::default());
+    let mut scene = Scene::standalone(Limits::default());
     let begun = format!("*99\r\n{}", "$0\r\n\r\n".repeat(19));
     for _ in 0..9900 {
         let (stranger, mut bytes) = (scene.join(2).unwrap(), begun.as_str().into());

@@ -15,7 +15,7 @@ pub(crate) use self::{
 };
 use super::{
     history::{Data, holds_all_of},
-    standing::Reign,
+    observed_state::MasterRole,
 };
 use crate::{
     info::{Info, Role},
@@ -26,7 +26,7 @@ use crate::{
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Order<N> {
     /// By data, then by priority, because what only one node has would be lost; and by how the master holds its role.
-    History(Reign),
+    History(MasterRole),
     /// By priority, then by data; and replicas before masters, unless one of these has taken over already. Of masters the one
     /// comes first that the lost one follows: a leader made it master, and has not told yet or died before it could.
     Stock(Option<N>),
@@ -142,7 +142,7 @@ impl<N: Copy + Ord> GroupView<'_, N> {
         };
         let title = match self.order {
             // It gets its role back if the leader that it made way for came to nothing.
-            Order::History(reign) if is_itself && reign.made_way().is_some() => {
+            Order::History(master_role) if is_itself && master_role.made_way().is_some() => {
                 by_data.filter(|_| said.is_ready())?
             }
             Order::History(_) if is_itself => self
@@ -209,7 +209,7 @@ impl<N: Copy + Ord> GroupView<'_, N> {
     fn may_overlook_heir(&self) -> bool {
         let own = self.nodes.get(&self.master);
         let made_way = match self.order {
-            Order::History(reign) => reign.made_way().is_some(),
+            Order::History(master_role) => master_role.made_way().is_some(),
             Order::Stock(_) => own.is_some_and(|own| own.is_fresh && own.is_replica()),
         };
         let is_unheard = |said: &NodeView<'_>| said.owes_word() && !said.is_down;
@@ -225,7 +225,7 @@ impl<N: Copy + Ord> GroupView<'_, N> {
     /// The master itself, if it is back from a restart with a part of the present history. Another one that has as much
     /// and could be promoted goes first; one that may never be (`replica-priority 0`) is not waited for if it has no more.
     fn rejoined(&self, by_data: Option<Title>, said: &NodeView<'_>) -> Option<Title> {
-        let is_lost = matches!(self.order, Order::History(Reign::Lost));
+        let is_lost = matches!(self.order, Order::History(MasterRole::Lost));
         let has_part = by_data == Some(Title::Replica) && said.info.keys > 0;
         let others = || self.nodes.iter().filter(|(node, _)| **node != self.master);
         let is_rivalled = others().any(|(_, other)| other.data.obstacle().is_none());
@@ -270,7 +270,7 @@ impl<N: Copy + Ord> GroupView<'_, N> {
 
     /// The master itself, if it is back from a restart and nobody else may hold as much of its history.
     fn returned(&self) -> Option<&NodeView<'_>> {
-        let is_lost = matches!(self.order, Order::History(Reign::Lost));
+        let is_lost = matches!(self.order, Order::History(MasterRole::Lost));
         let master = self
             .nodes
             .get(&self.master)

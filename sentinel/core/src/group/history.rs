@@ -12,7 +12,7 @@ use std::{ops::Range, time::Duration};
 pub(crate) use self::ancestry::Position;
 pub use self::record::Record;
 use self::{ancestry::Ancestry, written::Written};
-use super::standing::Standing;
+use super::observed_state::DataState;
 use crate::{
     info::{Info, Lineage, Novelty},
     mutation::{Broken, Mutant},
@@ -176,7 +176,7 @@ impl History {
     }
 
     /// Another node is master: what is known is the history that it goes on from.
-    pub(crate) fn begin_reign(&mut self) {
+    pub(crate) fn begin_term(&mut self) {
         // Of a master that nobody has told of there is nothing to keep.
         if std::mem::replace(&mut self.source, Source::FormerMaster) != Source::FormerMaster {
             self.written_before = std::mem::take(&mut self.written);
@@ -199,7 +199,7 @@ impl History {
             .present()
             .is_some_and(|known| known.now == lineage.before)
         {
-            self.begin_reign();
+            self.begin_term();
         }
         self.take_masters_name(lineage, said.end);
         let end = offset.saturating_add(u64::from(lineage.is_uncounted));
@@ -361,7 +361,7 @@ impl History {
     }
 
     /// Whether a node names the history that the present master has gone on from, for all that is known.
-    pub(crate) fn is_of_reign_before(&self, info: &Info) -> bool {
+    pub(crate) fn is_of_previous_term(&self, info: &Info) -> bool {
         let present = self.present().filter(|_| info.lineage.is_known());
         self.is_last_known(info) || present.is_some_and(|it| it.before == info.lineage.now)
     }
@@ -446,19 +446,19 @@ impl History {
     pub(crate) fn appraise(
         &self,
         info: &Info,
-        standing: Standing,
+        data_state: DataState,
         follows: bool,
         broken: Broken,
     ) -> Data {
         let follows = follows && !info.unsynced;
         let has_followed = follows && self.is_present(&info.lineage);
-        let keeps = standing == Standing::Whole && info.has_data_left();
+        let keeps = data_state == DataState::Whole && info.has_data_left();
         let part = self.part(info, follows);
         let part = part.or_else(|| broken.is(Mutant::IgnoreLineage).then_some(info.offset));
         let meets = |known: &Lineage| known.meets(&info.lineage);
-        match (standing, part) {
-            (Standing::Former, _) if !has_followed => Data::FORMER,
-            _ if info.role.is_blank() || (standing == Standing::Stale && !has_followed) => {
+        match (data_state, part) {
+            (DataState::Former, _) if !has_followed => Data::FORMER,
+            _ if info.role.is_blank() || (data_state == DataState::Stale && !has_followed) => {
                 Data::Useless("restarted and has not resynced")
             }
             _ if info.unsynced && !keeps => Data::Useless("has not completed its initial sync"),

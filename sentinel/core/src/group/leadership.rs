@@ -10,8 +10,8 @@ use rand::{RngExt as _, rngs::ChaCha8Rng};
 use super::{
     ballot::{Ballot, NOBODY_FIT},
     choice::GroupView,
-    succession::{Cause, SELECTION_PATIENCE, Setback, Step, Succession},
-    tenure::Tenure,
+    last_promotion::LastPromotion,
+    master_change::{Cause, MasterChange, SELECTION_PATIENCE, Setback, Step},
 };
 use crate::{
     mutation::{Broken, Mutant},
@@ -98,8 +98,8 @@ pub(crate) struct Leadership<'a, N> {
     pub(crate) latest_epoch: u64,
     pub(crate) pace: Pace,
     pub(crate) ballot: &'a mut Ballot,
-    pub(crate) succession: &'a mut Succession<N>,
-    pub(crate) tenure: &'a mut Tenure<N>,
+    pub(crate) master_change: &'a mut MasterChange<N>,
+    pub(crate) last_promotion: &'a mut LastPromotion<N>,
     pub(crate) rng: &'a mut ChaCha8Rng,
     pub(crate) broken: Broken,
 }
@@ -112,7 +112,7 @@ impl<N: Copy + Debug + Ord> Leadership<'_, N> {
         } else if !is_able {
             self.ballot.abstain();
         }
-        is_needed && is_able && !self.succession.is_on() && !self.is_early()
+        is_needed && is_able && !self.master_change.is_on() && !self.is_early()
     }
 
     /// Finds this Duke's turn, and says what it does if that has come.
@@ -157,23 +157,23 @@ impl<N: Copy + Debug + Ord> Leadership<'_, N> {
         };
         let patience = self.ballot.stand(own, first);
         let until = self.now.after(patience.min(self.pace.election_max));
-        self.succession.stand(cause, epoch, own, until);
+        self.master_change.stand(cause, epoch, own, until);
         let most = self.pace.selection_max;
         let selection = self.ballot.selection(SELECTION_PATIENCE, most);
-        self.succession.select_within(selection);
+        self.master_change.select_within(selection);
     }
 
     /// Whether a vote may be given: once in an epoch, and by nobody who is about to make a master.
     pub(crate) fn may_vote(&mut self, request: VoteRequest) -> bool {
         self.ballot.heard_candidate(request.epoch);
         let is_unused = request.epoch > request.voted || self.broken.is(Mutant::VoteTwice);
-        is_unused && request.epoch >= request.oldest && self.succession.lets_others_lead()
+        is_unused && request.epoch >= request.oldest && self.master_change.lets_others_lead()
     }
 
     /// This Duke voted for another one: it gives up what has changed nothing yet, and gives that one its time.
     pub(crate) fn voted(&mut self) {
-        self.succession.stand_down();
-        self.succession.yield_to_another();
+        self.master_change.stand_down();
+        self.master_change.yield_to_another();
         self.take_setbacks();
         let chance = self.random_below(self.pace.voter_jitter_ms);
         self.ballot.voted(self.now, self.pace.voter, chance);
@@ -183,7 +183,7 @@ impl<N: Copy + Debug + Ord> Leadership<'_, N> {
     pub(crate) fn poll(&mut self) -> Option<Step<N>> {
         self.take_setbacks();
         loop {
-            let step = self.succession.poll()?;
+            let step = self.master_change.poll()?;
             if matches!(step, Step::Publish(NOBODY_FIT, _)) {
                 self.ballot.note_obstacle(NOBODY_FIT);
             }
@@ -200,9 +200,9 @@ impl<N: Copy + Debug + Ord> Leadership<'_, N> {
     }
 
     fn take_setbacks(&mut self) {
-        while let Some(setback) = self.succession.take_setback() {
+        while let Some(setback) = self.master_change.take_setback() {
             match setback {
-                Setback::Unfit(node) => self.tenure.spare(self.now, node),
+                Setback::Unfit(node) => self.last_promotion.spare(self.now, node),
                 Setback::Failed { retries_soon } => self.retry(retries_soon),
             }
         }

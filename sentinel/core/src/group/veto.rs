@@ -18,7 +18,7 @@ use crate::time::Time;
 /// The most that is added to down-after for a master whose host answers.
 const STALL_MAX: Duration = Duration::from_secs(2);
 /// So often within its time-out a silent master's host and replicas are asked.
-const INQUIRIES: u32 = 4;
+const HOST_PROBES: u32 = 4;
 
 /// Why a silent master is not found down yet.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -52,7 +52,7 @@ pub(crate) struct Patience {
 #[derive(Debug, Default)]
 pub(crate) struct Vetoes {
     /// When its host and replicas were last asked.
-    inquired: Option<Time>,
+    probed: Option<Time>,
     host_answers: bool,
     host_refuses: bool,
     /// How far into its silence it is known to have worked, and how that is known.
@@ -67,25 +67,25 @@ impl Vetoes {
     }
 
     /// When to ask next about a master that has been silent `since` then.
-    pub(crate) fn next_inquiry(&self, since: Time, timeout: Duration) -> Time {
-        let period = timeout.checked_div(INQUIRIES).unwrap_or(timeout);
-        let last = self.inquired.map_or(since, |at| at.max(since));
+    pub(crate) fn next_host_probe(&self, since: Time, timeout: Duration) -> Time {
+        let period = timeout.checked_div(HOST_PROBES).unwrap_or(timeout);
+        let last = self.probed.map_or(since, |at| at.max(since));
         last.after(period.max(Duration::from_millis(1)))
     }
 
     /// Its host and replicas are asked now.
-    pub(crate) fn inquire(&mut self, now: Time) {
-        self.inquired = Some(now);
+    pub(crate) fn probe_host(&mut self, now: Time) {
+        self.probed = Some(now);
     }
 
     /// Whether they were asked in this silence.
-    pub(crate) fn is_inquired(&self) -> bool {
-        self.inquired.is_some()
+    pub(crate) fn is_probed(&self) -> bool {
+        self.probed.is_some()
     }
 
     /// Whether its host was knocked at before in this silence, and has refused nothing.
     pub(crate) fn is_knock_unheard(&self) -> bool {
-        self.is_inquired() && !self.host_refuses
+        self.is_probed() && !self.host_refuses
     }
 
     /// Its host said that nobody listens where it was knocked at.

@@ -5,7 +5,7 @@
 pub enum Group {
     /// An operator tells the Dukes who belongs to it.
     #[default]
-    Closed,
+    Managed,
     /// The Dukes find each other and the servers, as stock Sentinels do.
-    Open,
+    Standalone,
 }

@@ -203,8 +203,8 @@ impl Oracle {
             return;
         };
         let informed = match self.group {
-            Group::Open => self.informed_files(*newest),
-            Group::Closed => kept
+            Group::Standalone => self.informed_files(*newest),
+            Group::Managed => kept
                 .iter()
                 .filter(|kept| kept.configured() >= *newest)
                 .count(),

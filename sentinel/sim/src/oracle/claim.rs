@@ -32,7 +32,12 @@ const UNFIT: Micros = 9 * SECOND;
 
 impl Oracle {
     /// A server told a Duke what it has; `asked` is when it was asked for an election, if it was.
-    pub(crate) fn informed_open(&mut self, duke: usize, witness: &Witness, asked: Option<Micros>) {
+    pub(crate) fn informed_standalone(
+        &mut self,
+        duke: usize,
+        witness: &Witness,
+        asked: Option<Micros>,
+    ) {
         let watch = &mut self.watches[duke];
         watch.said.insert(witness.node, *witness);
         let best = watch.best.entry(witness.node).or_insert(*witness);

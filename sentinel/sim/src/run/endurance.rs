@@ -42,7 +42,7 @@ impl Hardship {
         let mut options = Options {
             seed,
             mutation,
-            ..Options::at_rest(Group::Closed, 20)
+            ..Options::at_rest(Group::Managed, 20)
         };
         if self == Self::BadNetwork {
             (options.loss, options.delay) = (50, (MILLI, 200 * MILLI));

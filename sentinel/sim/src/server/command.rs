@@ -16,7 +16,7 @@ impl Server {
         words: &[Bytes],
         history: &mut History,
     ) -> Effect {
-        if self.open.group == Group::Closed
+        if self.standalone.group == Group::Managed
             && let Some(reply) = self.log_in(from, words)
         {
             return Effect::plain(reply);
@@ -56,7 +56,9 @@ impl Server {
             b"REPLICAOF" => self.replicate(now, words, history),
             b"CLIENT" => self.client(now, words),
             b"AUTH" => Effect::plain(Frame::ok()),
-            _ if self.open.group == Group::Open => self.take_open(now, from, words, history),
+            _ if self.standalone.group == Group::Standalone => {
+                self.take_standalone(now, from, words, history)
+            }
             _ => Effect::plain(Frame::error(UNKNOWN)),
         }
     }

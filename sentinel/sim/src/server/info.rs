@@ -25,7 +25,7 @@ impl Server {
             let text = Bytes::from(self.print(now, history));
             // How long a connection has been down changes by itself.
             let lasts = self.role == Role::Master || self.in_touch().is_some();
-            if lasts && self.open.group == Group::Closed {
+            if lasts && self.standalone.group == Group::Managed {
                 self.info = Some(text.clone());
             }
             text

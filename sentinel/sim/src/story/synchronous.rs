@@ -70,7 +70,7 @@ impl Trial {
     }
 
     /// How many servers a Duke lists, and its count, as the gate reads them.
-    fn mandate(&mut self, duke: usize) -> (usize, usize) {
+    fn authorisation(&mut self, duke: usize) -> (usize, usize) {
         let reply = self
             .story
             .world
@@ -101,7 +101,7 @@ fn may_lose(known: Stage, current: Stage) -> bool {
             continue;
         }
         let mut trial = Trial::begin(known);
-        assert_eq!(trial.mandate(0), (known.listed, known.confirmations));
+        assert_eq!(trial.authorisation(0), (known.listed, known.confirmations));
         trial.enter(current);
         let name = |node: usize| format!("n{}", node + 1);
         for node in (1..NODES).filter(|node| !holds(node)) {
@@ -173,5 +173,5 @@ fn listing_a_server_before_the_counts_rise_can_lose_a_released_write() {
 fn a_replaced_duke_recovers_the_count_from_the_others() {
     let mut trial = Trial::begin(Stage::of(NODES, NODES));
     trial.play("empty d3; start d3; feed; run 1s; feed; run 1s; feed");
-    assert_eq!(trial.mandate(2), (NODES, 3));
+    assert_eq!(trial.authorisation(2), (NODES, 3));
 }

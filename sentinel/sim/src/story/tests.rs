@@ -95,15 +95,15 @@ fn a_broken_rule_changes_the_story_it_is_about() {
         ("RelyOnFailingDisk", "failing_disk"),
         ("StandAgainInEpoch", "split_vote"),
         ("StandLate", "killed_master"),
-        ("SteerAside", "set_aside_beside_the_master"),
-        ("SteerInMinority", "cut_off_duke"),
+        ("RepointAside", "set_aside_beside_the_master"),
+        ("RepointInMinority", "cut_off_duke"),
         ("TrustFewerWitnesses", "too_few_witnesses"),
         ("TrustUnseenProcesses", "confirmed_by_a_former_process"),
         ("VoteTwice", "votes_survive_a_crash"),
         ("VoteWithoutMemory", "lost_memory"),
     ];
     let mut unnoticed = String::new();
-    let rules = Mutation::CLOSED.len() + Mutation::TOLD.len();
+    let rules = Mutation::MANAGED.len() + Mutation::TOLD.len();
     assert_eq!(about.len(), rules, "each rule has a story");
     for (rule, name) in about {
         let mutation: Mutation = rule.parse().unwrap();

@@ -94,7 +94,7 @@ impl World {
         let master = answer.as_ref().and_then(master_named);
         if let Some(master) = master {
             match self.dukes[duke].disk.kept() {
-                Some(kept) if self.is_open() => self.oracle.named_open(duke, master, kept),
+                Some(kept) if self.is_open() => self.oracle.named_standalone(duke, master, kept),
                 Some(_) | None => self.oracle.named(duke, master),
             }
         }

@@ -13,7 +13,7 @@ use std::{
 };
 
 use duke_core::{
-    Durable, Engine, LinkError, LinkId, OpenView, RequestId, Secrets, Time, View,
+    Durable, Engine, LinkError, LinkId, RequestId, Secrets, StandaloneView, Time, View,
     driver::{Action, Driver, Event as Happening, Limits},
     settings,
 };
@@ -102,8 +102,8 @@ impl Duke {
             address: World::duke_address(duke),
             engine: None,
             disk: match options.group {
-                Group::Closed => Disk::new(options.group),
-                Group::Open => Disk::with(options.group, World::first_file(options)),
+                Group::Managed => Disk::new(options.group),
+                Group::Standalone => Disk::with(options.group, World::first_file(options)),
             },
             life: 0,
             wake: Micros::MAX,
@@ -135,11 +135,11 @@ impl Duke {
     /// What it holds true, while it runs.
     pub(super) fn view(&self) -> Option<View<'_>> {
         let view = self.engine.as_ref()?.engine().view();
-        view.or_else(|| Some(self.open_view()?.belief))
+        view.or_else(|| Some(self.standalone_view()?.belief))
     }
 
     /// The same and more of an open group.
-    pub(super) fn open_view(&self) -> Option<OpenView<'_>> {
+    pub(super) fn standalone_view(&self) -> Option<StandaloneView<'_>> {
         self.engine.as_ref()?.engine().view_of(MASTER)
     }
 }
@@ -164,10 +164,10 @@ impl World {
         let seed = self.rng.random();
         let now = self.time(duke);
         let mut engine = match self.options.group {
-            Group::Closed => self.closed_engine(duke, seed, now),
-            Group::Open => {
-                self.oracle.started_open(duke);
-                self.open_engine(duke, seed, now)
+            Group::Managed => self.managed_engine(duke, seed, now),
+            Group::Standalone => {
+                self.oracle.started_standalone(duke);
+                self.standalone_engine(duke, seed, now)
             }
         };
         if let Some(Mutation::Engine(mutant)) = self.options.mutation {
@@ -186,7 +186,7 @@ impl World {
         self.open_doors(duke);
     }
 
-    fn closed_engine(&mut self, duke: usize, seed: u64, now: Time) -> Engine {
+    fn managed_engine(&mut self, duke: usize, seed: u64, now: Time) -> Engine {
         let one = &self.dukes[duke];
         let text = one.disk.text();
         let kept = text.map(|text| Durable::read(text).expect("the engine reads what it wrote"));
@@ -330,7 +330,7 @@ impl World {
                 );
             }
         } else {
-            self.observe_open(duke);
+            self.observe_standalone(duke);
         }
         if let Some(remark) = self.oracle.take_remark() {
             self.tell(format_args!("{remark}"));

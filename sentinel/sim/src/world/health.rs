@@ -36,7 +36,7 @@ impl World {
     /// Looks who is well with whom. `shaken` if connections were cut for a moment, `jumped` the Duke whose clock was
     /// put ahead.
     pub(super) fn examine(&mut self, shaken: bool, jumped: Option<usize>) {
-        if self.options.group == Group::Open {
+        if self.options.group == Group::Standalone {
             return;
         }
         for watcher in 0..self.health.0.len() {

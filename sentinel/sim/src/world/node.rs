@@ -258,7 +258,7 @@ impl World {
     fn makes_way(&mut self, node: usize, was_paused: bool) {
         let server = &self.nodes[node];
         let away = matches!(server.role, Role::Replica { master, .. } if master == nowhere());
-        let able = server.hold.allowed && self.options.group == Group::Closed;
+        let able = server.hold.allowed && self.options.group == Group::Managed;
         if away && able && !was_paused {
             let address = server.address;
             self.oracle.makes_way_unheld(address);
@@ -285,7 +285,7 @@ impl World {
             .all(|kind| matches!(kind, fault::Kind::Order | fault::Kind::Disobey));
         let all_there = !self.lost.contains(&true);
         let quiet = obey && !faults.is_empty() && all_there && self.oracle.has_orders();
-        if took > MASTERLESS_MAX && quiet && self.options.group == Group::Closed {
+        if took > MASTERLESS_MAX && quiet && self.options.group == Group::Managed {
             let took = took / MILLI;
             self.oracle.fail(format!(
                 "nobody took writes for {took} ms of an ordered move"
@@ -356,7 +356,7 @@ impl World {
         }
         let server = &mut self.nodes[node];
         server.start(now, emptied, &mut self.history);
-        if self.options.group == Group::Open && server.role == Role::Master {
+        if self.options.group == Group::Standalone && server.role == Role::Master {
             self.oracle.restarted(&self.nodes[node], &mut self.history);
         }
         let server = &mut self.nodes[node];

@@ -47,7 +47,7 @@ struct World {
     names: u64,
     servers: Vec<Server>,
     ledger: Ledger,
-    mandate: Option<Mandate>,
+    authorisation: Option<Authorisation>,
     confirmations: usize,
     next: Ticket,
     /// The request that the local server has answered, and whose answer the gate has not read.
@@ -76,7 +76,7 @@ impl World {
             names: 1000,
             servers: (0..=members).map(server).collect(),
             ledger: Ledger::new(server(0).sample()),
-            mandate: None,
+            authorisation: None,
             confirmations: members / 2,
             next: 1,
             in_flight: None,
@@ -198,8 +198,8 @@ impl World {
     fn ask_dukes(&mut self) {
         let last = self.ledger.last();
         if last.is_master {
-            self.mandate = Some(Mandate {
-                reign: last.id,
+            self.authorisation = Some(Authorisation {
+                term: last.id,
                 members: (1..self.servers.len() - 1).map(host).collect(),
                 confirmations: self.confirmations,
             });
@@ -207,7 +207,7 @@ impl World {
     }
 
     fn release(&mut self) {
-        let Some((ticket, _)) = self.ledger.release(self.mandate.as_ref()) else {
+        let Some((ticket, _)) = self.ledger.release(self.authorisation.as_ref()) else {
             return;
         };
         let members = &self.servers[1..self.servers.len() - 1];
@@ -265,15 +265,15 @@ fn sample(process: u64, is_master: bool, id: u64, offset: u64) -> Sample {
 }
 
 /// A master at offset 100 under ID 1 with a held reply, and a mandate for members 1 and 2.
-fn waiting(confirmations: usize) -> (Ledger, Mandate) {
+fn waiting(confirmations: usize) -> (Ledger, Authorisation) {
     let mut ledger = Ledger::new(sample(0, true, 1, 50));
     ledger.observe(sample(0, true, 1, 100), Some((7, Instant::now())));
-    let mandate = Mandate {
-        reign: name(1),
+    let authorisation = Authorisation {
+        term: name(1),
         members: [host(1), host(2)].into(),
         confirmations,
     };
-    (ledger, mandate)
+    (ledger, authorisation)
 }
 
 #[test]
@@ -305,11 +305,15 @@ fn only_distinct_members_with_whole_data_confirm() {
             true,
         ),
     ] {
-        let (mut ledger, mandate) = waiting(confirmations);
+        let (mut ledger, authorisation) = waiting(confirmations);
         for (index, peer) in peers {
             ledger.hear(host(index), peer);
         }
-        assert_eq!(ledger.release(Some(&mandate)).is_some(), releases, "{why}");
+        assert_eq!(
+            ledger.release(Some(&authorisation)).is_some(),
+            releases,
+            "{why}"
+        );
     }
 }
 
@@ -322,10 +326,10 @@ fn a_member_is_spare_only_behind_enough_others() {
         (2, vec![100, 100, 100], vec![false, false, true]),
         (2, vec![102, 100, 101], vec![false, false, false]),
     ] {
-        let (mut ledger, mandate) = waiting(confirmations);
+        let (mut ledger, authorisation) = waiting(confirmations);
         let answers = (1..).zip(&offsets).map(|(index, offset)| {
             ledger.hear(host(index), sample(index as u64, false, 1, *offset));
-            ledger.is_outrun(host(index), &mandate)
+            ledger.is_outrun(host(index), &authorisation)
         });
         assert_eq!(answers.collect::<Vec<_>>(), spare, "{offsets:?}");
     }
@@ -333,23 +337,23 @@ fn a_member_is_spare_only_behind_enough_others() {
 
 #[test]
 fn a_new_master_releases_nothing_under_the_mandate_of_an_earlier_reign() {
-    let (mut ledger, mandate) = waiting(1);
+    let (mut ledger, authorisation) = waiting(1);
     ledger.hear(host(1), sample(1, false, 1, 100));
-    let earlier = Mandate {
-        reign: name(9),
-        ..mandate.clone()
+    let earlier = Authorisation {
+        term: name(9),
+        ..authorisation.clone()
     };
     assert_eq!(ledger.release(None), None);
     assert_eq!(ledger.release(Some(&earlier)), None);
-    assert_eq!(ledger.release(Some(&mandate)).map(|it| it.0), Some(7));
+    assert_eq!(ledger.release(Some(&authorisation)).map(|it| it.0), Some(7));
 }
 
 #[test]
 fn a_read_at_a_confirmed_offset_needs_no_replica() {
-    let (mut ledger, mandate) = waiting(1);
+    let (mut ledger, authorisation) = waiting(1);
     ledger.hear(host(1), sample(1, false, 1, 100));
-    assert!(ledger.release(Some(&mandate)).is_some());
+    assert!(ledger.release(Some(&authorisation)).is_some());
     ledger.hear(host(1), sample(5, false, 8, 0));
     ledger.observe(sample(0, true, 1, 100), Some((8, Instant::now())));
-    assert_eq!(ledger.release(Some(&mandate)).map(|it| it.0), Some(8));
+    assert_eq!(ledger.release(Some(&authorisation)).map(|it| it.0), Some(8));
 }

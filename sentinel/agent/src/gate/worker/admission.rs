@@ -16,7 +16,7 @@ use tracing::{debug, warn};
 use super::pipe::Pipe;
 use super::session::Session;
 use super::shared::Shared;
-use crate::gate::orders::Detour;
+use crate::gate::orders::Redirect;
 use crate::relay::{service, tunnel};
 
 /// The pause after a failure to accept or connect.
@@ -50,12 +50,12 @@ enum Route {
 
 fn route(shared: &Shared) -> Route {
     let view = *shared.worker.view.borrow();
-    match &shared.worker.orders.borrow().detour {
-        Some((reign, Detour::Successor { master, round })) if *reign == view.reigns => {
+    match &shared.worker.orders.borrow().redirect {
+        Some((term, Redirect::Successor { master, round })) if *term == view.terms => {
             Route::Successor(*master, round.subscribe())
         }
-        Some((reign, Detour::Over)) if *reign == view.reigns => Route::Local,
-        _ if view.master_id.is_some() || view.reigns == 0 => Route::Local,
+        Some((term, Redirect::Over)) if *term == view.terms => Route::Local,
+        _ if view.master_id.is_some() || view.terms == 0 => Route::Local,
         _ => Route::Wait,
     }
 }

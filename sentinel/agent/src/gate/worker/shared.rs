@@ -16,7 +16,7 @@ use super::budget::Budget;
 use super::session::{Session, Signal};
 use super::state::{Effects, LongStall, State};
 use crate::gate::ledger::Ticket;
-use crate::gate::orders::{Detour, View};
+use crate::gate::orders::{Redirect, View};
 use crate::gate::sample::Sample;
 use crate::status::gate::GateStatus;
 
@@ -148,7 +148,7 @@ impl Shared {
     fn show_role(&self, master: Option<Sample>) {
         let master_id = master.map(|it| it.id);
         self.worker.view.send_if_modified(|view| {
-            view.reigns += u64::from(view.master_id.is_none() && master_id.is_some());
+            view.terms += u64::from(view.master_id.is_none() && master_id.is_some());
             std::mem::replace(&mut view.master_id, master_id) != master_id
         });
     }
@@ -159,16 +159,16 @@ impl Shared {
             return;
         };
         self.budget.set_limit(config.buffer_bytes);
-        let mandate = orders.mandate.clone();
+        let authorisation = orders.authorisation.clone();
         let view = *self.worker.view.borrow();
         let is_replaced = view.master_id.is_some()
-            && matches!(orders.detour, Some((reign, Detour::Successor { .. })) if reign == view.reigns);
+            && matches!(orders.redirect, Some((term, Redirect::Successor { .. })) if term == view.terms);
         drop(orders);
         let now = Instant::now();
         let effects = self
             .state
             .borrow_mut()
-            .configure(&config, mandate, is_replaced, now);
+            .configure(&config, authorisation, is_replaced, now);
         self.apply(effects);
         self.publish_progress(now);
     }

@@ -16,7 +16,7 @@ use tokio::time::Instant;
 
 use super::session::Signal;
 use crate::gate::config::Config;
-use crate::gate::ledger::{Ledger, Mandate, Ticket};
+use crate::gate::ledger::{Authorisation, Ledger, Ticket};
 use crate::gate::sample::{Id, Sample};
 use crate::status::gate::Mode;
 
@@ -77,7 +77,7 @@ pub(super) struct State {
     ledger: Option<Ledger>,
     /// Set only while there is a ledger.
     end: Option<(End, Instant)>,
-    mandate: Option<Mandate>,
+    authorisation: Option<Authorisation>,
     holds: bool,
     next: Ticket,
     /// The ticket of the latest sample.
@@ -98,7 +98,7 @@ impl State {
         Self {
             ledger: None,
             end: None,
-            mandate: None,
+            authorisation: None,
             holds: true,
             next: 1,
             sampled: 0,
@@ -112,7 +112,7 @@ impl State {
     }
 
     pub(super) fn members(&self) -> BTreeSet<IpAddr> {
-        self.mandate
+        self.authorisation
             .iter()
             .flat_map(|it| &it.members)
             .copied()
@@ -140,8 +140,8 @@ impl State {
 
     /// Whether the other members confirmed without this one's last answer.
     pub(super) fn is_spare(&self, host: IpAddr) -> bool {
-        let both = self.ledger.as_ref().zip(self.mandate.as_ref());
-        both.is_some_and(|(ledger, mandate)| ledger.is_outrun(host, mandate))
+        let both = self.ledger.as_ref().zip(self.authorisation.as_ref());
+        both.is_some_and(|(ledger, authorisation)| ledger.is_outrun(host, authorisation))
     }
 
     /// The ticket for reply bytes that were just read, and whether to request a sample.
@@ -212,16 +212,16 @@ impl State {
     pub(super) fn configure(
         &mut self,
         config: &Config,
-        mandate: Option<Mandate>,
+        authorisation: Option<Authorisation>,
         is_replaced: bool,
         now: Instant,
     ) -> Effects {
-        self.mandate = mandate.map(|mandate| Mandate {
-            confirmations: match mandate.confirmations {
+        self.authorisation = authorisation.map(|authorisation| Authorisation {
+            confirmations: match authorisation.confirmations {
                 0 => config.confirmations,
                 count => count,
             },
-            ..mandate
+            ..authorisation
         });
         self.holds = config.mode != Mode::Passing;
         // Using up the ticket keeps later replies unreleased if the gate holds again.
@@ -249,14 +249,14 @@ impl State {
         let is_answered = self.sampled + 1 >= self.next;
         let is_long = overdue.is_some_and(|since| now - since > LOGGED_STALL);
         let was_logged = std::mem::replace(&mut self.is_stall_logged, is_long);
-        let mandate = self
-            .mandate
+        let authorisation = self
+            .authorisation
             .as_ref()
-            .filter(|it| Some(it.reign) == master_id);
+            .filter(|it| Some(it.term) == master_id);
         Progress {
             overdue,
             is_stalled: overdue.is_some() || (!is_answered && now - self.asked > STALL),
-            confirmations: mandate.map(|it| it.confirmations),
+            confirmations: authorisation.map(|it| it.confirmations),
             long_stall: match (was_logged, is_long) {
                 (false, true) => Some(LongStall::Began),
                 (true, false) => Some(LongStall::Ended),
@@ -286,8 +286,11 @@ impl State {
 
     /// Releases what is confirmed, and decides whether the session continues.
     fn settle(&mut self, now: Instant) -> Effects {
-        let mandate = self.mandate.as_ref();
-        let confirmed = self.ledger.as_mut().and_then(|it| it.release(mandate));
+        let authorisation = self.authorisation.as_ref();
+        let confirmed = self
+            .ledger
+            .as_mut()
+            .and_then(|it| it.release(authorisation));
         let waiting_since = self.waiting_since();
         let signal = match self.end {
             Some((end, deadline))

@@ -7,14 +7,14 @@ use crate::{
     group::{
         ballot::Electorate,
         history::History,
-        succession::{Cause, Succession},
+        master_change::{Cause, MasterChange},
     },
     mutation::Broken,
     time::Time,
 };
 
-const LOST: Order<u64> = Order::History(Reign::Lost);
-const MADE_WAY: Order<u64> = Order::History(Reign::MadeWay(Time::from_millis(1)));
+const LOST: Order<u64> = Order::History(MasterRole::Lost);
+const MADE_WAY: Order<u64> = Order::History(MasterRole::MadeWay(Time::from_millis(1)));
 const STOCK: Order<u64> = Order::Stock(None);
 
 /// A server with that much of the history `history`, and no key if that is nothing.
@@ -98,7 +98,7 @@ fn a_closed_group_goes_by_history_then_by_data_then_by_priority() {
         ..more.clone()
     };
     let foreign = server("slave", "b", 9);
-    let order = Order::History(Reign::Holds);
+    let order = Order::History(MasterRole::Holds);
     let sure = |at, info| (at, node(at, info, Data::Sure).1.weighed(true, true));
     let cases = [
         (vec![sure(1, &less), sure(2, &more)], Some(2)),
@@ -350,15 +350,15 @@ fn a_replica_that_is_back_during_the_selection_is_waited_for_but_not_for_ever() 
         for (_, away) in nodes.iter_mut().step_by(2) {
             (away.is_fresh, away.is_linked, away.is_down) = (false, false, true);
         }
-        let mut succession = Succession::default();
-        succession.lead(Time::default(), &group(LOST, &nodes), Cause::Outage, (1, 0));
-        succession.heard(1);
+        let mut master_change = MasterChange::default();
+        master_change.lead(Time::default(), &group(LOST, &nodes), Cause::Outage, (1, 0));
+        master_change.heard(1);
         (nodes[2].1.is_linked, nodes[2].1.is_down) = (true, false);
         if has_answered {
             nodes[2] = node(2, &more, Data::Sure);
         }
-        succession.advance(Time::from_millis(at), &group(LOST, &nodes));
-        succession.leads().unwrap().1
+        master_change.advance(Time::from_millis(at), &group(LOST, &nodes));
+        master_change.leads().unwrap().1
     };
     assert_eq!(selected(10, false), None);
     assert_eq!(selected(10, true), Some(2));

@@ -36,7 +36,8 @@ impl<N: Copy + Ord> GroupView<'_, N> {
 
     /// A master that made way is found down for that after a while, and answers all the same.
     fn is_there(&self, node: &N, said: &NodeView<'_>) -> bool {
-        let made_way = matches!(self.order, Order::History(reign) if reign.made_way().is_some());
+        let made_way =
+            matches!(self.order, Order::History(master_role) if master_role.made_way().is_some());
         !said.is_down || (*node == self.master && made_way)
     }
 

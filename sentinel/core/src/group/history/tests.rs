@@ -41,7 +41,7 @@ fn what_a_former_master_wrote_beyond_the_present_history_is_given_up() {
     };
     let mut history = History::default();
     history.told_by_master(&lineage("a", "", 0), 90, at_once(Duration::ZERO));
-    history.begin_reign();
+    history.begin_term();
     history.told_by_former_master(&former("a", 95));
     assert_eq!(
         history.given_up(),
@@ -52,7 +52,7 @@ fn what_a_former_master_wrote_beyond_the_present_history_is_given_up() {
     assert_eq!(history.given_up(), Some(15));
     history.told_by_former_master(&former("c", 95));
     assert_eq!(history.given_up(), None, "it was made anew");
-    history.begin_reign();
+    history.begin_term();
     assert_eq!(history.given_up(), None);
 }
 
@@ -72,7 +72,7 @@ fn what_a_master_had_before_it_restarted_is_no_news() {
     };
     history.told_by_master(&former("x"), 6, at_once(at(0)));
     history.told_by_master(&lineage("b"), 5, at_once(at(1)));
-    history.begin_reign();
+    history.begin_term();
     history.told_by_master(&lineage("b"), 9, at_once(at(2)));
     // Whoever took the connection to its former process for alive has heard that just now, as it says.
     for name in ["b", "a", "c", "x"] {
@@ -109,21 +109,21 @@ fn data_counts_that_is_whole_and_of_the_group_s_history() {
     let blank = replica("b", "a", "master_host:127.0.0.1\r\nmaster_port:1\r\n");
     let successor = replica("c", "b", "");
     let cases = [
-        (&present, Standing::Unseen, false, Some(Data::Sure(70))),
-        (&successor, Standing::Whole, false, Some(Data::Sure(40))),
-        (&older, Standing::Unseen, false, Some(Data::Doubtful(70))),
-        (&foreign, Standing::Whole, true, None),
-        (&present, Standing::Stale, false, None),
-        (&present, Standing::Stale, true, Some(Data::Sure(70))),
-        (&present, Standing::Former, false, None),
-        (&present, Standing::Former, true, Some(Data::Sure(70))),
-        (&copying, Standing::Unseen, true, None),
-        (&copying, Standing::Whole, true, Some(Data::Sure(70))),
-        (&blank, Standing::Whole, false, None),
+        (&present, DataState::Unseen, false, Some(Data::Sure(70))),
+        (&successor, DataState::Whole, false, Some(Data::Sure(40))),
+        (&older, DataState::Unseen, false, Some(Data::Doubtful(70))),
+        (&foreign, DataState::Whole, true, None),
+        (&present, DataState::Stale, false, None),
+        (&present, DataState::Stale, true, Some(Data::Sure(70))),
+        (&present, DataState::Former, false, None),
+        (&present, DataState::Former, true, Some(Data::Sure(70))),
+        (&copying, DataState::Unseen, true, None),
+        (&copying, DataState::Whole, true, Some(Data::Sure(70))),
+        (&blank, DataState::Whole, false, None),
     ];
-    for (info, standing, follows, worth) in cases {
-        let data = history.appraise(info, standing, follows, Broken::default());
+    for (info, data_state, follows, worth) in cases {
+        let data = history.appraise(info, data_state, follows, Broken::default());
         let useful = Some(data).filter(|data| !matches!(data, Data::Useless(_)));
-        assert_eq!(useful, worth, "{standing:?} {follows} {info:?}");
+        assert_eq!(useful, worth, "{data_state:?} {follows} {info:?}");
     }
 }

@@ -51,7 +51,7 @@ impl World {
                 let infos = &mut self.dukes[duke].infos;
                 // A leader may have put its question again because it does not go by the first one's answer: one of a
                 // closed group when an older question had waited for its disk, and left together with that.
-                let (now, is_open) = (self.now, self.options.group == Group::Open);
+                let (now, is_open) = (self.now, self.options.group == Group::Standalone);
                 infos.retain(|(_, on, at)| *on != link || !(is_open || *at == now));
                 if is_open {
                     self.oracle.disregard(duke, to);
@@ -82,7 +82,7 @@ impl World {
         match self.dukes[duke].disk.kept() {
             Some(kept) if self.is_open() => {
                 let world = (kept, &self.nodes[..]);
-                self.oracle.ordered_open(duke, order, address, world);
+                self.oracle.ordered_standalone(duke, order, address, world);
             }
             kept => {
                 let world = (kept, &self.nodes[..]);

@@ -36,8 +36,8 @@ impl World {
 
     /// Whoever listens to a server hears of a hello, and whoever listens to its replicas.
     pub(super) fn push(&mut self, node: usize, hello: &Bytes) {
-        for index in 0..self.nodes[node].open.subscribers.len() {
-            let id = self.nodes[node].open.subscribers[index];
+        for index in 0..self.nodes[node].standalone.subscribers.len() {
+            let id = self.nodes[node].standalone.subscribers[index];
             self.send(id, 0, Message::Push(hello.clone()));
         }
         for index in 0..self.nodes[node].followers.len() {

@@ -68,14 +68,14 @@ impl Gate {
             buffer_bytes: 1,
             connections: 1,
         };
-        let mandate = Mandate {
-            reign: ID,
+        let authorisation = Authorisation {
+            term: ID,
             members: [REPLICA].into(),
             confirmations,
         };
         outcome(
             self.state
-                .configure(&config, Some(mandate), is_replaced, self.now),
+                .configure(&config, Some(authorisation), is_replaced, self.now),
         )
     }
 

@@ -1,0 +1,62 @@
+//! A master at `maxclients` rejects a Duke's connection but still serves its clients. Replacing it would lose their writes, because
+//! no Duke could connect to demote it. Such a rejection therefore counts as a sign of life.
+//!
+//! Without TLS the server sends an error first. With TLS it only closes the connection, as a proxy in front of a dead server does,
+//! so a replica has to confirm that the master is running.
+
+use std::{net::SocketAddr, time::Duration};
+
+use duke_resp::Frame;
+
+use super::Node;
+use crate::{input::LinkError, managed::Managed, time::Time};
+
+/// How recently a replica must have heard the master, and have reported that. Both happen once a second.
+const RECENT: Duration = Duration::from_secs(2);
+
+/// Whether this is the reply of a server at `maxclients`.
+pub(in crate::managed) fn is_client_limit(reply: &Frame) -> bool {
+    let error = reply.as_error();
+    error.is_some_and(|text| text.starts_with(b"ERR max number of clients"))
+}
+
+impl Node {
+    fn has_just_heard(&self, now: Time, master: SocketAddr) -> bool {
+        self.replicates(master)
+            && self.informed.is_some_and(|at| now.since(at) <= RECENT)
+            && self.unheard_seconds() <= RECENT.as_secs()
+    }
+}
+
+impl Managed {
+    /// A connection to a node failed before the login was accepted.
+    pub(in crate::managed) fn connection_failed(&mut self, address: SocketAddr, error: LinkError) {
+        let is_rejected = matches!(error, LinkError::Closed | LinkError::Reset);
+        if is_rejected && self.is_heard_by_replica(address) {
+            self.keep_saturated_master(address);
+        }
+    }
+
+    /// A node rejected the connection with the error for `maxclients`.
+    pub(in crate::managed) fn client_limit_reported(&mut self, address: SocketAddr) {
+        // A master that is already down may have restarted. Only a replica can show that it has not.
+        if self.master_down().is_none() || self.is_heard_by_replica(address) {
+            self.keep_saturated_master(address);
+        }
+    }
+
+    fn is_heard_by_replica(&self, master: SocketAddr) -> bool {
+        let mut nodes = self.nodes.values();
+        nodes.any(|node| node.has_just_heard(self.now, master))
+    }
+
+    fn keep_saturated_master(&mut self, address: SocketAddr) {
+        let is_master = self.durable.master == Some(address);
+        if let Some(node) = self.nodes.get_mut(&address)
+            && is_master
+            && !node.contact.is_gone()
+        {
+            node.mark_saturated();
+        }
+    }
+}

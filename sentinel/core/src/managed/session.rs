@@ -1,0 +1,187 @@
+//! One client's connection: who it is, what it may do, what it subscribed to.
+//!
+//! Four kinds of clients: anybody may discover the master, or whoever knows a client's password; a data node's agent may
+//! tell that its server has exited, or ask that the master be moved away from it; another Duke may vote and say hello, too; the
+//! operator may do everything.
+
+pub(crate) mod stranger;
+
+use std::net::SocketAddr;
+
+use duke_proof::{Exchange, User};
+use duke_resp::Frame;
+
+use crate::{
+    id::ClientId,
+    managed::Managed,
+    session::{ClientInfo, WRONG_PASSWORD},
+};
+
+/// What a client has proved to be.
+#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
+pub(crate) enum Right {
+    /// Anybody.
+    Discover,
+    /// The agent beside a data node.
+    Agent,
+    /// Another Duke.
+    Peer,
+    /// The operator.
+    Admin,
+}
+
+/// How a client's connection is made.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) enum Transport {
+    /// Everybody on the way can read it.
+    Plain,
+    /// By TLS.
+    Tls,
+}
+
+/// Clients that receive the same addresses of data nodes.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) struct Audience {
+    pub(crate) transport: Transport,
+    /// They connected to the external port.
+    pub(crate) is_external: bool,
+}
+
+impl Audience {
+    pub(crate) const PLAIN: Self = Self::internal(Transport::Plain);
+    pub(crate) const TLS: Self = Self::internal(Transport::Tls);
+    pub(crate) const INTERNAL: [Self; 2] = [Self::PLAIN, Self::TLS];
+    pub(crate) const EXTERNAL: [Self; 2] = [Self::external(false), Self::external(true)];
+
+    const fn internal(transport: Transport) -> Self {
+        Self {
+            transport,
+            is_external: false,
+        }
+    }
+
+    pub(crate) const fn external(secured: bool) -> Self {
+        let transport = if secured {
+            Transport::Tls
+        } else {
+            Transport::Plain
+        };
+        Self {
+            transport,
+            is_external: true,
+        }
+    }
+}
+
+/// One client.
+#[derive(Debug)]
+pub(crate) struct Session {
+    pub(crate) id: ClientId,
+    pub(crate) info: ClientInfo,
+    pub(crate) audience: Audience,
+    right: Right,
+    pub(crate) user: &'static str,
+    /// It gave a client's password, or joined before one was asked for.
+    is_admitted: bool,
+    /// Which other Duke it has proved to be.
+    pub(crate) peer: Option<String>,
+    /// The challenge that it has yet to answer.
+    exchange: Option<Exchange>,
+}
+
+impl Session {
+    pub(crate) fn new(
+        id: ClientId,
+        address: SocketAddr,
+        audience: Audience,
+        is_admitted: bool,
+    ) -> Self {
+        Self {
+            id,
+            info: ClientInfo::new(address),
+            audience,
+            right: Right::Discover,
+            user: "default",
+            is_admitted,
+            peer: None,
+            exchange: None,
+        }
+    }
+
+    /// It was sent a challenge, which replaces any earlier one.
+    pub(crate) fn challenge(&mut self, exchange: Exchange) {
+        self.exchange = Some(exchange);
+    }
+
+    /// Takes the open challenge: each is good for one attempt.
+    pub(crate) fn take_challenge(&mut self) -> Option<Exchange> {
+        self.exchange.take()
+    }
+
+    /// It answered this challenge rightly.
+    pub(crate) fn accept_proof(&mut self, exchange: Exchange) {
+        self.user = exchange.user.name();
+        (self.right, self.peer) = match exchange.user {
+            User::Agent => (Right::Agent, None),
+            User::Duke => (Right::Peer, Some(exchange.initiator.name)),
+        };
+    }
+}
+
+impl Managed {
+    pub(crate) fn audience(&self, client: ClientId) -> Audience {
+        let session = self.sessions.get(&client);
+        session.map_or(Audience::PLAIN, |session| session.audience)
+    }
+
+    pub(crate) fn right(&self, client: ClientId) -> Right {
+        self.sessions
+            .get(&client)
+            .map_or(Right::Discover, |session| session.right)
+    }
+
+    /// Whether a client proved that it is one of the group.
+    pub(crate) fn is_privileged(&self, client: ClientId) -> bool {
+        self.right(client) > Right::Discover
+    }
+
+    /// Whether a client has yet to log in before it is told anything.
+    pub(crate) fn must_log_in(&self, client: ClientId) -> bool {
+        let session = self.sessions.get(&client);
+        let is_known = session.is_some_and(|it| it.is_admitted || it.right > Right::Discover);
+        self.passwords.are_asked_of_clients() && !is_known
+    }
+
+    /// `AUTH [user] password`: the operator, or a client. Dukes and agents prove that they know theirs instead.
+    pub(crate) fn authenticate(&mut self, client: ClientId, user: &str, password: &[u8]) -> Frame {
+        let accepted = self.passwords.admin.accepted(self.now);
+        let knows = accepted
+            .iter()
+            .any(|known| same(password, known.as_bytes()));
+        let (right, user) = match user {
+            "operator" if knows && !self.is_external(client) => (Right::Admin, "operator"),
+            _ if self.passwords.admit(user, password) => (Right::Discover, "default"),
+            _ => return self.refuse_login(client, WRONG_PASSWORD),
+        };
+        let session = self.session(client);
+        (session.right, session.user, session.peer) = (right, user, None);
+        session.is_admitted = true;
+        Frame::ok()
+    }
+
+    /// The answer to a login that failed.
+    pub(crate) fn refuse_login(&mut self, client: ClientId, why: &'static str) -> Frame {
+        let from = self.session(client).info.address;
+        self.strangers.fail_to_log_in(self.now, from, why);
+        Frame::error(why)
+    }
+}
+
+/// Compares in a time that does not depend on where they differ.
+fn same(left: &[u8], right: &[u8]) -> bool {
+    let difference = left
+        .iter()
+        .zip(right)
+        .fold(0, |difference, (one, other)| difference | (one ^ other));
+    left.len() == right.len() && difference == 0
+}

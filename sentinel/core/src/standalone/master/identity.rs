@@ -1,0 +1,49 @@
+//! One process is one server, however many addresses lead to it.
+//!
+//! Whoever has a virtual address and its own, or a service's and a pod's, says the same run id at both. It is kept
+//! under one of them. Nobody is told to follow itself.
+
+use super::Master;
+use crate::standalone::{Standalone, server::Server};
+
+impl Standalone {
+    /// Keeps the server that just said who it is under one address: the master's, or else the one by which the
+    /// master knows it, or the first.
+    pub(crate) fn merge_aliases(&mut self, master: &mut Master, id: u64) {
+        let Some(server) = master.server_of(id) else {
+            return;
+        };
+        // While somebody is promoted everybody keeps the number it has.
+        if master.master_change.is_on() {
+            return;
+        }
+        let is_named = |server: &Server| {
+            let mut named = master.server.info.replicas.iter();
+            named.any(|it| server.address.is(&it.host, it.port))
+        };
+        let rank = |one: &Server| (one.id != master.server.id, !is_named(one), one.id);
+        let same = master
+            .servers()
+            .filter(|one| one.is_known() && one.is_one_with(server));
+        let mut same: Vec<_> = same.map(rank).collect();
+        same.sort_unstable();
+        let Some(((.., kept), others)) = same.split_first().filter(|(_, rest)| !rest.is_empty())
+        else {
+            return;
+        };
+        let others: Vec<u64> = others.iter().map(|(.., id)| *id).collect();
+        for one in master.remove_replicas(|one| others.contains(&one.id)) {
+            self.close_links(&one);
+            let address = self.endpoint(&one.address);
+            tracing::info!(
+                name = master.name,
+                address,
+                "found a second address of a known server"
+            );
+            if let Some(server) = master.server_of_mut(*kept) {
+                server.add_alias(self.now, one.address);
+            }
+        }
+        self.save();
+    }
+}
