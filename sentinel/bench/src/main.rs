@@ -5,7 +5,6 @@
 
 mod failover;
 mod program;
-mod queries;
 mod scale;
 mod shards;
 mod switchover;
@@ -17,7 +16,6 @@ mod wire;
 use std::{
     io::{self, Write as _},
     path::PathBuf,
-    time::Duration,
 };
 
 use anyhow::Result;
@@ -56,18 +54,6 @@ pub(crate) struct Choice {
 enum Verb {
     /// How long a failover takes, stage by stage.
     Failover(Failover),
-    /// How many questions for the master are answered, how fast, and how events reach subscribers.
-    Queries {
-        /// How long each measurement lasts, in seconds.
-        #[arg(long, default_value_t = 3)]
-        seconds: u64,
-        /// How often each is repeated, in turns.
-        #[arg(long, default_value_t = 3)]
-        rounds: usize,
-        /// Only this table.
-        #[arg(long)]
-        only: Option<queries::Subject>,
-    },
     /// What many masters cost at rest, and how long it takes until many dead ones are replaced.
     Scale(Scale),
     /// Write gap after a kill, and throughput, of three shards and of a plain cluster. Needs Valkey 9 or Redis 8.4 as `--stock`.
@@ -181,15 +167,9 @@ fn main() -> Result<()> {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()?;
-    let seconds = Duration::from_secs;
     runtime.block_on(async {
         match arguments.verb {
             Verb::Failover(wanted) => failover::run(&programs, &wanted).await,
-            Verb::Queries {
-                seconds: each,
-                rounds,
-                only,
-            } => queries::run(&programs, seconds(each), rounds, only).await,
             Verb::Scale(wanted) => scale::run(&programs, &wanted).await,
             Verb::Shards(plan) => shards::run(&programs, &plan),
             Verb::Switchover(wanted) => switchover::run(&programs, &wanted).await,
