@@ -9,6 +9,8 @@ use std::ops::Range;
 use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 
+use duke_resp::{BytesMut, RequestDecoder, RequestLimit, encode_command};
+
 use super::{Aof, SAVED_REST, read_command};
 
 /// The start of the year 3000, in milliseconds.
@@ -76,23 +78,16 @@ fn read(file: &File, range: Range<u64>) -> io::Result<Vec<u8>> {
 }
 
 /// Turns `HPERSIST key FIELDS ...` into `HPEXPIREAT key deadline FIELDS ...`.
-fn postponement(mut command: &[u8]) -> Option<Vec<u8>> {
-    let count = header(&mut command)?;
-    let name = header(&mut command)?;
-    let mut rest = command.get(name + 2..)?;
-    let with_key = rest;
-    let key = header(&mut rest)?;
-    let fields = rest.get(key + 2..)?;
-    let (head, deadline) = (
-        format!("*{}\r\n$10\r\nHPEXPIREAT\r\n", count + 1),
-        format!("${}\r\n{DISTANT_DEADLINE}\r\n", DISTANT_DEADLINE.len()),
-    );
-    let key = &with_key[..with_key.len() - fields.len()];
-    Some([head.as_bytes(), key, deadline.as_bytes(), fields].concat())
-}
-
-/// Consumes the line with the number of a command's words, or with the length of a word.
-fn header(input: &mut &[u8]) -> Option<usize> {
-    let line = input.split_off(..=input.iter().position(|byte| *byte == b'\n')?)?;
-    str::from_utf8(&line[1..]).ok()?.trim_end().parse().ok()
+fn postponement(command: &[u8]) -> Option<Vec<u8>> {
+    let mut decoder = RequestDecoder::new(RequestLimit {
+        words: command.len(),
+        word_bytes: command.len(),
+        request_bytes: command.len(),
+    });
+    let mut words = decoder.decode(&mut BytesMut::from(command)).ok()??;
+    let key = words.get(1)?.clone();
+    words.splice(..2, ["HPEXPIREAT".into(), key, DISTANT_DEADLINE.into()]);
+    let mut inserted = BytesMut::new();
+    encode_command(&words, &mut inserted);
+    Some(inserted.into())
 }
