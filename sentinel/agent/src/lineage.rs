@@ -26,9 +26,10 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
 pub(crate) use self::keeper::EarlierSnapshot;
+use duke_resp::info::field;
+
 pub use self::keeper::Keeper;
 use self::snapshot::{Position, SNAPSHOT, modified, position};
-use crate::link::field;
 
 mod comparison;
 mod intact;

@@ -287,18 +287,6 @@ impl Link {
     }
 }
 
-/// The value of a field in a server's `INFO`.
-pub(crate) fn field<'a>(info: &'a str, name: &str) -> Option<&'a str> {
-    let mut lines = info.lines().filter_map(|line| line.split_once(':'));
-    lines.find_map(|(key, value)| (key == name).then(|| value.trim()))
-}
-
-/// The value of `name=value` in a line: of `CLIENT LIST` with spaces as the `separator`, or of `INFO` with commas.
-pub(crate) fn attribute<'a>(line: &'a str, separator: char, name: &str) -> Option<&'a str> {
-    let mut pairs = line.split(separator).filter_map(|it| it.split_once('='));
-    pairs.find_map(|(key, value)| (key == name).then_some(value))
-}
-
 /// The passwords that are in the folder now, the one to log in with first: they may have been changed.
 pub(crate) fn passwords(users: &Path) -> Result<Vec<String>, LinkError> {
     let path = users.join(USER);

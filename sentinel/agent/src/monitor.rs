@@ -13,11 +13,12 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use duke_resp::Frame;
+use duke_resp::info::field;
 use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tracing::info;
 
-use crate::link::{Link, LinkError, field, orphan};
+use crate::link::{Link, LinkError, orphan};
 use crate::readiness::{Answer, Astray, Contact, Knowledge, Replication, Role};
 use crate::settings::Server;
 

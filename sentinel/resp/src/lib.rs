@@ -1,7 +1,7 @@
-//! The Redis wire protocol, both dialects, as bytes in and values out.
+//! Encodes and decodes the Redis wire protocol, RESP2 and RESP3, and reads the text of `INFO` and `CLUSTER NODES`.
 //!
-//! Decides what is well-formed and what is too large; does no input or output, holds no clock and
-//! never panics, whatever bytes it is given.
+//! The decoders reject malformed and oversized input. The crate does no I/O, reads no clock and never panics on any input. It also
+//! holds the facts about servers on which the agent and the operator must agree, in [`mark`] and [`valkey`].
 
 #![cfg_attr(
     not(test),
@@ -18,12 +18,15 @@ mod frame;
 mod front;
 #[doc(hidden)]
 pub mod glob;
+pub mod info;
 mod inline;
+pub mod mark;
 mod number;
 mod reply;
 mod request;
 #[doc(hidden)]
 pub mod slots;
+pub mod valkey;
 
 pub use bytes::{Buf, Bytes, BytesMut};
 

@@ -29,7 +29,6 @@ use self::socket::Socket;
 pub mod cluster;
 pub mod duke;
 pub mod history;
-pub mod info;
 pub mod listen;
 pub mod node;
 pub mod tls;
@@ -38,6 +37,7 @@ mod pool;
 mod socket;
 mod subscription;
 
+pub use duke_resp::info;
 pub use pool::Pool;
 pub use tls::Tls;
 

@@ -1,11 +1,11 @@
 //! A connection to a server or Sentinel: TLS, login, commands and the start of replication.
 
-use std::collections::HashMap;
+use std::ops::Deref;
 use std::time::Duration;
 use std::{fs, io};
 
 use bytes::BytesMut;
-use duke_resp::{Frame, ReplyDecoder, ReplyLimit, encode_command};
+use duke_resp::{Frame, ReplyDecoder, ReplyLimit, encode_command, info};
 use pipeline_mover_api::connection::Access;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
@@ -210,9 +210,9 @@ impl Client {
     }
 }
 
-/// A reply to `INFO`.
+/// A reply to `INFO`, whose [`number`](Self::number) distinguishes an absent field from zero.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Info(Vec<(String, String)>);
+pub(crate) struct Info(info::Info);
 
 impl Info {
     pub(crate) fn from_reply(reply: &Frame) -> Result<Self, Error> {
@@ -222,72 +222,25 @@ impl Info {
     }
 
     pub(crate) fn parse(text: &str) -> Self {
-        let pairs = text.lines().filter_map(|line| line.split_once(':'));
-        Self(
-            pairs
-                .map(|(key, value)| (key.to_owned(), value.to_owned()))
-                .collect(),
-        )
+        Self(info::Info::parse(text))
     }
 
-    pub(crate) fn get(&self, key: &str) -> Option<&str> {
-        let found = self.0.iter().find(|(name, _)| name == key);
-        found.map(|(_, value)| value.as_str())
+    pub(crate) fn number(&self, name: &str) -> Option<u64> {
+        self.get(name)?.parse().ok()
     }
+}
 
-    pub(crate) fn fields(&self) -> impl Iterator<Item = (&str, &str)> {
-        self.0.iter().map(|(name, value)| (&**name, &**value))
-    }
+impl Deref for Info {
+    type Target = info::Info;
 
-    pub(crate) fn number(&self, key: &str) -> Option<u64> {
-        self.get(key)?.parse().ok()
-    }
-
-    /// The fields of numbered or repeated lines, such as `db0:keys=1,expires=0` for `db`.
-    pub(crate) fn records<'a>(
-        &'a self,
-        kind: &'a str,
-    ) -> impl Iterator<Item = HashMap<&'a str, &'a str>> {
-        self.0
-            .iter()
-            .filter(move |(key, _)| {
-                key.trim_end_matches(|last: char| last.is_ascii_digit()) == kind
-            })
-            .map(|(_, value)| {
-                value
-                    .split(',')
-                    .filter_map(|field| field.split_once('='))
-                    .collect()
-            })
-    }
-
-    pub(crate) fn is_master(&self) -> bool {
-        self.get("role") == Some("master")
-    }
-
-    pub(crate) fn is_synced_replica(&self) -> bool {
-        self.get("master_link_status") == Some("up")
-    }
-
-    /// The number of keys in all databases.
-    pub(crate) fn keys(&self) -> u64 {
-        self.records("db")
-            .filter_map(|database| database.get("keys")?.parse::<u64>().ok())
-            .sum()
+    fn deref(&self) -> &Self::Target {
+        &self.0
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn info_sums_the_keys_of_all_databases() {
-        let info = Info::parse(
-            "# Keyspace\r\ndb0:keys=2,expires=1\r\ndb12:keys=5\r\ndb0_sizes:keys=9\r\n",
-        );
-        assert_eq!(info.keys(), 7);
-    }
 
     #[test]
     fn an_error_does_not_repeat_the_arguments() {

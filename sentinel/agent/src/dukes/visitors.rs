@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 
-use crate::link::field;
+use duke_resp::info::field;
+
 use crate::link::kept::KeptLink;
 
 /// A server with more clients is not asked for them: that would hold it up, and a link takes no longer answer.

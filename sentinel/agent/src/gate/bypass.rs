@@ -5,10 +5,11 @@
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
+use duke_resp::info::attribute;
 use tokio::time::timeout;
 
 use super::Gate;
-use crate::link::{LinkError, attribute, kept::KeptLink};
+use crate::link::{LinkError, kept::KeptLink};
 use crate::relay::{application_users, is_own};
 use crate::status::gate::Mode;
 

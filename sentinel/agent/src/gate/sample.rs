@@ -1,5 +1,7 @@
 //! What one reply to `INFO replication` shows about the data that a server has.
 
+use duke_resp::info::fields;
+
 /// A replication ID or a run ID.
 pub(super) type Id = [u8; 40];
 
@@ -23,8 +25,7 @@ impl Sample {
         let (mut role, mut id, mut offset) = (None, None, None);
         let (mut former_id, mut former_end) = (None, None);
         let (mut has_backlog, mut is_syncing) = (false, false);
-        let lines = str::from_utf8(info).ok()?.lines();
-        for (name, value) in lines.filter_map(|line| line.split_once(':')) {
+        for (name, value) in fields(str::from_utf8(info).ok()?) {
             match name {
                 "role" => role = Some(value),
                 "master_replid" => id = read_id(value),

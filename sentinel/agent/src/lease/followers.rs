@@ -5,13 +5,12 @@ use std::net::{IpAddr, SocketAddr};
 use std::num::NonZeroU16;
 use std::time::Duration;
 
-use crate::link::attribute;
+use duke_resp::info::{attribute, fields};
 
 /// Where the replicas are that have their copy, and were surely heard `within` this time. Other lines are skipped.
 pub(crate) fn read(info: &[u8], within: Duration) -> BTreeSet<SocketAddr> {
     let text = String::from_utf8_lossy(info);
-    let lines = text.lines().filter_map(|line| line.split_once(':'));
-    let replicas = lines.filter(|(name, _)| is_numbered(name));
+    let replicas = fields(&text).filter(|(name, _)| is_numbered(name));
     replicas
         .filter_map(|(_, fields)| read_replica(fields, within))
         .collect()

@@ -7,6 +7,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime};
 
 use duke_http::{Page, StatusCode};
+use duke_resp::info::field;
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 use tracing::{info, warn};
@@ -15,7 +16,7 @@ use super::intact::{Intact, leave_mark, take_mark};
 use super::runs::{self, Runs};
 use super::snapshot::{SNAPSHOT, modified, position};
 use super::{Lineage, Look, is_logged_since, store};
-use crate::link::{field, kept::KeptLink};
+use crate::link::kept::KeptLink;
 use crate::monitor::Monitor;
 use crate::settings::Settings;
 

@@ -12,11 +12,12 @@ mod tests;
 use std::net::IpAddr;
 use std::time::Duration;
 
+use duke_resp::info::field;
 use tokio::time::{Instant, sleep};
 
 use super::Monitor;
 use crate::dukes::Dukes;
-use crate::link::{field, kept::KeptLink};
+use crate::link::kept::KeptLink;
 use crate::readiness::Astray;
 
 /// From one look to the next while nothing is found.

@@ -1,6 +1,8 @@
 //! How one server process persists its data, and what follows from a change of that.
 
-use crate::link::{field, kept::KeptLink};
+use duke_resp::info::field;
+
+use crate::link::kept::KeptLink;
 
 /// The file that a server keeps current.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]

@@ -6,11 +6,12 @@
 use std::fs::{self, File};
 use std::time::Duration;
 
+use duke_resp::info::field;
 use tokio::time::sleep;
 use tracing::{info, warn};
 
 use super::Recovery;
-use crate::link::{field, kept::KeptLink};
+use crate::link::kept::KeptLink;
 
 /// Marks data files that lack writes.
 const MARK: &str = "diverged";

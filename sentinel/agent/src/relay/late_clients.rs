@@ -9,11 +9,12 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use duke_resp::Frame;
+use duke_resp::info::field;
 use tokio::time::{sleep, timeout};
 use tracing::{debug, info};
 
 use super::greeting::is_own;
-use crate::link::{Link, LinkError, field, kept::KeptLink};
+use crate::link::{Link, LinkError, kept::KeptLink};
 use crate::monitor::Monitor;
 use crate::readiness::{Knowledge, Replication, Role};
 use crate::relay;

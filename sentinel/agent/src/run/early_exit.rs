@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
+use duke_resp::info::field;
 use tokio::time::{sleep, timeout};
 use tracing::info;
 
 use super::Agent;
-use crate::link::{Link, field};
+use crate::link::Link;
 
 const RETRY: Duration = Duration::from_secs(1);
 

@@ -7,12 +7,13 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
+use duke_resp::info::field;
 use tokio::time::{Instant, sleep, timeout};
 use tracing::{debug, info};
 
 use crate::dukes::Dukes;
 use crate::lease::followers;
-use crate::link::{LinkError, field, kept::KeptLink};
+use crate::link::{LinkError, kept::KeptLink};
 use crate::monitor::Monitor;
 use crate::peers::Peers;
 use crate::readiness::IN_SYNC;

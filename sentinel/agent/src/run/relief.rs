@@ -10,6 +10,7 @@ mod pauses;
 use std::sync::Arc;
 use std::time::Duration;
 
+use duke_resp::info::{Info, attribute};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 use tracing::debug;
@@ -18,7 +19,7 @@ use self::clients::Clients;
 pub(super) use self::forks::Forks;
 use self::fragmentation::Fragmentation;
 pub(super) use self::pauses::Pauses;
-use crate::link::{attribute, field, kept::KeptLink};
+use crate::link::kept::KeptLink;
 use crate::status::{Kind, Status};
 use crate::supervisor::{Reading, Supervisor};
 
@@ -40,58 +41,6 @@ const INFO: [&str; 6] = [
     "replication",
 ];
 
-/// A reply to [`INFO`].
-#[derive(Clone, Copy, Debug)]
-struct Info<'a>(&'a str);
-
-impl Info<'_> {
-    fn number(self, name: &str) -> u64 {
-        field(self.0, name)
-            .and_then(|it| it.parse().ok())
-            .unwrap_or(0)
-    }
-
-    fn is_master(self) -> bool {
-        field(self.0, "role") == Some("master")
-    }
-
-    fn has_fork(self) -> bool {
-        self.number("rdb_bgsave_in_progress") + self.number("aof_rewrite_in_progress") > 0
-    }
-
-    /// What counts against `maxmemory`.
-    fn counted(self) -> u64 {
-        self.number("used_memory")
-            .saturating_sub(self.number("mem_not_counted_for_evict"))
-    }
-
-    /// The replicas' buffers, as far as they exceed the backlog.
-    fn replica_buffers(self) -> u64 {
-        self.number("mem_clients_slaves")
-    }
-
-    /// The share of its keys that the fork has written. Its first report, after one key, says nothing about its speed.
-    fn fork_progress(self) -> f64 {
-        let percent = field(self.0, "current_fork_perc").and_then(|it| it.parse().ok());
-        let has_begun = self.number("current_save_keys_processed") > 1;
-        percent.filter(|_| has_begun).unwrap_or(0.0) / 100.0
-    }
-
-    /// Whether the master buffers writes for a replica in a full sync. That lasts until the replica has caught up.
-    fn is_syncing(self, was_syncing: bool) -> bool {
-        let replicas = || self.0.lines().filter(|it| it.contains(",state="));
-        let is_responsive = |line: &str| {
-            let lag = attribute(line, ',', "lag");
-            lag.and_then(|it| it.trim().parse().ok()) <= Some(LAG_MAX)
-        };
-        // A replica acknowledges no offset while it loads. A mover, which has no port, never does.
-        let is_loading = |line: &str| line.contains(",offset=0,") && !line.contains(",port=0,");
-        let is_behind = was_syncing && self.replica_buffers() > CAUGHT_UP;
-        replicas().all(is_responsive)
-            && replicas().any(|it| is_behind || is_loading(it) || !it.contains(",state=online,"))
-    }
-}
-
 #[derive(Debug)]
 pub(super) struct Relief {
     pub(super) server: Arc<KeptLink>,
@@ -99,7 +48,7 @@ pub(super) struct Relief {
     pub(super) status: Arc<Status>,
     pub(super) is_ephemeral: bool,
     /// The latest reply to [`INFO`].
-    pub(super) info: watch::Sender<String>,
+    pub(super) info: watch::Sender<Info>,
 }
 
 impl Relief {
@@ -112,19 +61,20 @@ impl Relief {
         loop {
             let reply = self.server.order(&INFO).await.ok();
             let text = reply.as_ref().and_then(|it| it.as_text());
-            let Some(info) = text.and_then(|it| str::from_utf8(it).ok()).map(Info) else {
+            let info = text.and_then(|it| str::from_utf8(it).ok()).map(Info::parse);
+            let Some(info) = &info else {
                 sleep(2 * PERIOD).await;
                 continue;
             };
             let reading = *readings.borrow_and_update();
-            is_syncing = info.is_syncing(is_syncing);
+            is_syncing = has_full_sync(info, is_syncing);
             if info.number("master_sync_in_progress") > 0 {
                 synced = Some(Instant::now());
             }
             let is_new = synced.is_some_and(|it| it.elapsed() < CATCH_UP);
             memory.activity().is_catching_up = is_new && !info.is_master();
             self.report(info, reading, is_syncing).await;
-            let run_id = field(info.0, "run_id").map(str::to_owned);
+            let run_id = info.get("run_id").map(str::to_owned);
             if reading.limit > 0 && prepared != run_id && self.prepare(info, reading).await {
                 prepared.clone_from(&run_id);
             }
@@ -135,7 +85,7 @@ impl Relief {
             clients.adjust(self, info, reading.limit).await;
             let is_fragmented = fragmentation.relieve(self, info, reading.limit).await;
             memory.activity().is_fragmented = is_fragmented;
-            if reading.is_exhausted && info.replica_buffers() > reading.limit / 64 {
+            if reading.is_exhausted && replica_buffers(info) > reading.limit / 64 {
                 self.disconnect_replica(reading.limit / 64).await;
             }
             let is_busy = reading.has_fork || is_syncing || reading.is_exhausted;
@@ -151,26 +101,30 @@ impl Relief {
     }
 
     /// Passes what the server has reported on to the guard, the metrics and the schedule of forks.
-    async fn report(&self, info: Info<'_>, reading: Reading, is_syncing: bool) {
+    async fn report(&self, info: &Info, reading: Reading, is_syncing: bool) {
         let (memory, gauges) = (&self.supervisor.memory, &self.status.memory);
-        let (reported, survives_pauses) = (Instant::now(), !pauses::hangs_clients(info.0));
-        gauges.set(info.counted(), info.number("maxmemory"), reading.limit);
+        let (reported, survives_pauses) = (Instant::now(), !pauses::hangs_clients(info));
+        gauges.set(
+            info.counted_memory(),
+            info.number("maxmemory"),
+            reading.limit,
+        );
         gauges.set_can_pace(memory.is_measured() && survives_pauses);
         let mut server = pauses::Master::Own(&self.server);
-        let is_migrating = reading.is_near && server.is_migrating(info.0).await;
+        let is_migrating = reading.is_near && server.is_migrating(info).await;
         let mut activity = memory.activity();
         activity.reported = Some(reported.into_std());
         activity.is_master = info.is_master();
         activity.is_loading = info.number("loading") > 0;
         activity.is_syncing = is_syncing;
-        activity.fork_progress = info.fork_progress();
+        activity.fork_progress = fork_progress(info);
         activity.may_pause = survives_pauses && !is_migrating;
-        self.info.send_modify(|it| info.0.clone_into(it));
+        self.info.send_modify(|it| it.clone_from(info));
     }
 
     /// Keeps a replica from holding more than one copy of the data in a full sync, unless there is room for two. Returns
     /// whether that was needed.
-    async fn prepare(&self, info: Info<'_>, reading: Reading) -> bool {
+    async fn prepare(&self, info: &Info, reading: Reading) -> bool {
         let is_needed = info.number("maxmemory") > reading.limit / 2;
         if is_needed {
             self.set_default("replica-lazy-flush", "no").await;
@@ -184,8 +138,8 @@ impl Relief {
 
     /// Whether a fork cannot afford to compress. That takes time, and a buffer of the largest value's size. From 8.1 to 9.1,
     /// Valkey's fork also copies every value of 8 to 32 KiB that it compresses.
-    fn should_not_compress(&self, info: Info<'_>, reading: Reading) -> bool {
-        let (version, data) = (field(info.0, "valkey_version"), info.counted());
+    fn should_not_compress(&self, info: &Info, reading: Reading) -> bool {
+        let (version, data) = (info.get("valkey_version"), info.counted_memory());
         let copies = version.is_some_and(|it| {
             ["8.1.", "9.0.", "9.1."]
                 .iter()
@@ -232,6 +186,33 @@ impl Relief {
     }
 }
 
+/// The replicas' buffers, as far as they exceed the backlog.
+fn replica_buffers(info: &Info) -> u64 {
+    info.number("mem_clients_slaves")
+}
+
+/// The share of its keys that the fork has written. Its first report, after one key, says nothing about its speed.
+fn fork_progress(info: &Info) -> f64 {
+    let percent = info.text("current_fork_perc").parse::<f64>().ok();
+    let has_begun = info.number("current_save_keys_processed") > 1;
+    percent.filter(|_| has_begun).unwrap_or(0.0) / 100.0
+}
+
+/// Whether the master buffers writes for a replica in a full sync. That lasts until the replica has caught up.
+fn has_full_sync(info: &Info, was_syncing: bool) -> bool {
+    let values = || info.fields().map(|(_, value)| value);
+    let replicas = || values().filter(|it| it.contains(",state="));
+    let is_responsive = |line: &str| {
+        let lag = attribute(line, ',', "lag");
+        lag.and_then(|it| it.parse().ok()) <= Some(LAG_MAX)
+    };
+    // A replica acknowledges no offset while it loads. A mover, which has no port, never does.
+    let is_loading = |line: &str| line.contains(",offset=0,") && !line.contains(",port=0,");
+    let is_behind = was_syncing && replica_buffers(info) > CAUGHT_UP;
+    replicas().all(is_responsive)
+        && replicas().any(|it| is_behind || is_loading(it) || !it.contains(",state=online,"))
+}
+
 /// The largest output buffer in a `CLIENT LIST`, and the ID of its client.
 fn furthest_behind(clients: &str) -> Option<(u64, &str)> {
     let read = |line| {
@@ -260,7 +241,7 @@ mod tests {
             let text = format!(
                 "mem_clients_slaves:{buffers}\r\nslave_priority:100\r\n{in_sync}slave1:ip=b,port=1,state={other}\r\n"
             );
-            let found = [false, true].map(|was| Info(&text).is_syncing(was));
+            let found = [false, true].map(|was| has_full_sync(&Info::parse(&text), was));
             assert_eq!(found, [begins, continues], "{other}");
         }
     }
@@ -269,7 +250,7 @@ mod tests {
     fn the_first_key_of_a_fork_is_no_progress() {
         for (keys, expected) in [(1, false), (1025, true)] {
             let text = format!("current_fork_perc:10.00\r\ncurrent_save_keys_processed:{keys}\r\n");
-            assert_eq!(Info(&text).fork_progress() > 0.0, expected, "{keys}");
+            assert_eq!(fork_progress(&Info::parse(&text)) > 0.0, expected, "{keys}");
         }
     }
 

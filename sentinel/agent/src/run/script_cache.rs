@@ -6,10 +6,11 @@
 
 use std::time::Duration;
 
+use duke_resp::info::field;
 use tokio::time::sleep;
 use tracing::warn;
 
-use crate::link::{LinkError, field, kept::KeptLink};
+use crate::link::{LinkError, kept::KeptLink};
 use crate::status::{Kind, Status};
 
 const PERIOD: Duration = Duration::from_millis(250);

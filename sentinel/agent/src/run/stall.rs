@@ -11,11 +11,12 @@ use std::future::pending;
 use std::sync::Arc;
 use std::time::Duration;
 
+use duke_resp::info::field;
 use tokio::time::{Instant, sleep, timeout};
 use tracing::{debug, warn};
 
 use crate::dukes::Dukes;
-use crate::link::{Link, LinkError, field, orphan};
+use crate::link::{Link, LinkError, orphan};
 use crate::monitor::Monitor;
 use crate::recovery::Recovery;
 use crate::settings::Server;

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::link::{attribute, field};
+use duke_resp::info::{Info, attribute};
 
 /// How long a turn lasts after its last renewal.
 pub(crate) const TURN: Duration = Duration::from_secs(2);
@@ -84,9 +84,11 @@ pub(crate) struct Turns {
 
 impl Turns {
     /// Takes in the server's `INFO`, in a group that has this many `replicas` besides its master.
-    pub(crate) fn observe(&mut self, info: &str, is_busy: bool, replicas: usize, now: Instant) {
-        let offset = field(info, "master_repl_offset").and_then(|it| it.parse().ok());
-        let Some(offset) = offset.filter(|_| field(info, "role") == Some("master")) else {
+    pub(crate) fn observe(&mut self, info: &Info, is_busy: bool, replicas: usize, now: Instant) {
+        let offset = info
+            .get("master_repl_offset")
+            .and_then(|it| it.parse().ok());
+        let Some(offset) = offset.filter(|_| info.is_master()) else {
             *self = Self::default();
             return;
         };
@@ -99,9 +101,8 @@ impl Turns {
             self.offsets.pop_front();
         }
         let least = self.offsets.front().map_or(offset, |(_, it)| *it).max(1);
-        let in_sync = |line: &str| {
-            let (_, fields) = line.split_once(':')?;
-            let number = |name| attribute(fields, ',', name)?.trim().parse::<u64>().ok();
+        let in_sync = |fields: &str| {
+            let number = |name| attribute(fields, ',', name)?.parse::<u64>().ok();
             // A mover has no port.
             let keeps_up = number("port")? > 0 && number("lag")? <= 1 && number("offset")? >= least;
             attribute(fields, ',', "ip")?
@@ -109,7 +110,8 @@ impl Turns {
                 .ok()
                 .filter(|_| keeps_up)
         };
-        let online = info.lines().filter(|it| it.contains(",state=online,"));
+        let values = info.fields().map(|(_, value)| value);
+        let online = values.filter(|it| it.contains(",state=online,"));
         self.in_sync = online.filter_map(in_sync).collect();
         (self.needed, self.is_busy) = (replicas.div_ceil(2).max(1), is_busy);
     }
@@ -154,7 +156,7 @@ mod tests {
                  slave1:ip=10.0.0.2,{second}\r\nmaster_repl_offset:{offset}\r\n"
             );
             turns.observe(
-                &info,
+                &Info::parse(&info),
                 is_busy,
                 replicas,
                 began + Duration::from_secs(seconds),
@@ -213,7 +215,12 @@ mod tests {
     fn a_former_master_allows_no_lag() {
         let began = Instant::now();
         let (mut turns, now) = (master(IN_SYNC, 2, false, began), began + TURN);
-        turns.observe("role:slave\r\nmaster_repl_offset:200\r\n", false, 2, now);
+        turns.observe(
+            &Info::parse("role:slave\r\nmaster_repl_offset:200\r\n"),
+            false,
+            2,
+            now,
+        );
         assert_eq!(turns.request(request(1, true), now), Granted);
     }
 

@@ -9,6 +9,7 @@ mod sockets;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use duke_resp::info::field;
 use tokio::sync::watch;
 use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
@@ -16,7 +17,7 @@ use tracing::debug;
 
 use self::reply_limit::{DIRECTIVES, ReplyLimit};
 use self::sockets::{Connection, Queues};
-use crate::link::{Link, LinkError, field, kept::KeptLink};
+use crate::link::{Link, LinkError, kept::KeptLink};
 use crate::settings::Server;
 use crate::status::{Kind, Status};
 

@@ -2,6 +2,8 @@
 //!
 //! To move to a newer version, follow the release steps in `CONTRIBUTING.md`.
 
+use duke_resp::valkey::release_hangs_clients;
+
 /// The data server of new groups. A patch release, because `IfNotPresent` never refreshes a tag.
 pub const REDIS: &str = "docker.io/library/redis:7.2.17";
 /// The data server of new sharded Pipelines, which need atomic slot migration.
@@ -40,9 +42,6 @@ pub fn server_program(image: &str) -> &'static str {
 
 /// Redis release series that no longer get security fixes.
 const END_OF_LIFE: [(u32, u32); 2] = [(7, 0), (8, 0)];
-
-/// The first patch release of each affected Valkey series that resumes a partly received command after it unblocks the client.
-const VALKEY_PIPELINE_FIXES: [((u32, u32), u32); 2] = [((9, 0), 6), ((9, 1), 2)];
 
 /// The newest release series that the tests run.
 const TESTED_REDIS: (u32, u32) = (8, 12);
@@ -133,8 +132,7 @@ pub fn may_hang_clients(image: &str) -> bool {
 /// The warning about a release on which a write pause that ends without a disconnect can leave a client without a reply.
 fn hangs_clients(image: &str, installed: Option<((u32, u32), u32)>) -> Option<String> {
     let (series, patch) = installed.filter(|_| !is_redis(image))?;
-    let mut fixes = VALKEY_PIPELINE_FIXES.into_iter();
-    let ((major, minor), _) = fixes.find(|it| it.0 == series && it.1 > patch)?;
+    let (major, minor) = release_hangs_clients(series, patch).then_some(series)?;
     Some(format!(
         "Valkey {major}.{minor}.{patch} ({image}) can leave a pipelining client waiting forever \
          after a write pause or a blocking command. Fencing, switchovers and resharding pause \

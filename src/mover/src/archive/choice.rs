@@ -192,8 +192,8 @@ mod tests {
     fn server(route: Route, role: &str, changes: &str) -> Candidate {
         let link = if role == "slave" { "up" } else { "" };
         let text = format!(
-            "{changes} run_id:{role} role:{role} master_link_status:{link} master_replid:{} master_repl_offset:200 \
-             repl_backlog_first_byte_offset:1",
+            "run_id:{role} role:{role} master_link_status:{link} master_replid:{} master_repl_offset:200 \
+             repl_backlog_first_byte_offset:1 {changes}",
             "a".repeat(40)
         );
         Candidate {

@@ -9,6 +9,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use duke_resp::Frame;
+use duke_resp::info::field;
 use tokio::time::{Instant, sleep, timeout};
 use tracing::debug;
 
@@ -16,7 +17,7 @@ use super::Worker;
 use super::shared::Shared;
 use crate::gate::orders::Login;
 use crate::gate::sample::{Id, Sample, read_id};
-use crate::link::{Link, LinkError, field, orphan};
+use crate::link::{Link, LinkError, orphan};
 
 const INFO: &[&str] = &["INFO", "replication"];
 /// The first pause after a failure. The Dukes close these connections in every change of roles, so there is none before that.

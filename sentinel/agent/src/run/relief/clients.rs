@@ -6,6 +6,7 @@
 
 use std::time::Duration;
 
+use duke_resp::mark::marked;
 use tokio::time::Instant;
 
 use super::{Info, Relief};
@@ -51,7 +52,7 @@ pub(super) struct Clients {
 }
 
 impl Clients {
-    pub(super) async fn adjust(&mut self, relief: &Relief, info: Info<'_>, limit: u64) {
+    pub(super) async fn adjust(&mut self, relief: &Relief, info: &Info, limit: u64) {
         let process = info.number("process_id");
         if self.process != process {
             *self = Self {
@@ -77,7 +78,7 @@ impl Clients {
         let bytes = limits
             .map(|it| it.bytes)
             .filter(|it| Some(*it) != configured);
-        let bytes = bytes.map(|it| it / MIB * MIB + 1);
+        let bytes = bytes.map(marked);
         // The operator sets a new directive before the mounted file has it.
         let present = info.number(COUNT);
         self.count = [self.count, self.requested]
@@ -116,13 +117,13 @@ impl Clients {
 }
 
 /// The limits for a server that had `earlier` connections at the last look.
-fn limits(info: Info<'_>, earlier: u64, configured: u64, limit: u64) -> Limits {
+fn limits(info: &Info, earlier: u64, configured: u64, limit: u64) -> Limits {
     let (count, taken) = (
         info.number("connected_clients"),
         info.number("mem_clients_normal"),
     );
     let (data, max_memory) = (
-        info.counted().saturating_sub(taken),
+        info.counted_memory().saturating_sub(taken),
         info.number("maxmemory"),
     );
     let copies = if info.number("aof_enabled") > 0 {
@@ -190,7 +191,7 @@ mod tests {
                  mem_clients_normal:{taken}\r\naof_enabled:{aof}\r\n",
                 402 * MIB
             );
-            let found = limits(Info(&text), earlier, configured * MIB, 512 * MIB);
+            let found = limits(&Info::parse(&text), earlier, configured * MIB, 512 * MIB);
             assert_eq!((found.bytes / MIB, found.count), expected, "{name}");
         }
     }

@@ -13,7 +13,7 @@ use tracing::{info, warn};
 
 use self::schedule::{Need, Rewrites};
 use super::{Info, Relief};
-use crate::link::{LinkError, field};
+use crate::link::LinkError;
 use crate::peers::Peers;
 use crate::settings::Settings;
 use crate::status::turns::{Request, TURN, Turn};
@@ -53,8 +53,8 @@ impl Forks {
         let (memory, mut answered) = (&relief.supervisor.memory, Instant::now());
         loop {
             let has_news = timeout(TURN / 4, reports.changed()).await.is_ok();
-            let text = reports.borrow_and_update().clone();
-            let info = Info(&text);
+            let report = reports.borrow_and_update().clone();
+            let info = &report;
             if has_news {
                 self.observe(relief, info, &mut process).await;
             }
@@ -85,7 +85,7 @@ impl Forks {
         }
     }
 
-    async fn observe(&self, relief: &Relief, info: Info<'_>, process: &mut Process) {
+    async fn observe(&self, relief: &Relief, info: &Info, process: &mut Process) {
         let id = info.number("process_id");
         if process.id != id {
             *process = Process {
@@ -103,11 +103,11 @@ impl Forks {
         let activity = *relief.supervisor.memory.activity();
         let is_busy = info.has_fork() || activity.is_syncing;
         let mut turns = relief.status.turns();
-        turns.observe(info.0, is_busy, process.replicas, Instant::now());
+        turns.observe(info, is_busy, process.replicas, Instant::now());
     }
 
     /// Takes the rewrites over, or gives them back.
-    async fn configure(&self, relief: &Relief, info: Info<'_>, process: &mut Process) {
+    async fn configure(&self, relief: &Relief, info: &Info, process: &mut Process) {
         let Relief {
             server, supervisor, ..
         } = relief;
@@ -141,7 +141,7 @@ impl Forks {
     }
 
     /// `None` if the master's agent does not answer.
-    async fn request(&self, relief: &Relief, info: Info<'_>, is_running: bool) -> Option<Turn> {
+    async fn request(&self, relief: &Relief, info: &Info, is_running: bool) -> Option<Turn> {
         let request = Request {
             host: self.settings.announce_ip,
             is_running,
@@ -152,17 +152,17 @@ impl Forks {
             let request = |_| relief.status.turns().request(request, Instant::now());
             return Some(is_running).filter(|it| !it).map(request);
         }
-        if field(info.0, "master_link_status") != Some("up") {
+        if !info.is_synced_replica() {
             return Some(Turn::Denied);
         }
-        let master = field(info.0, "master_host")?.parse().ok()?;
+        let master = info.get("master_host")?.parse().ok()?;
         let parameters = request.parameters();
         let page = Box::pin(self.peers.query(master, "/fork-turn", &parameters));
         Turn::parse(&page.await?)
     }
 }
 
-fn due(relief: &Relief, info: Info<'_>, process: &mut Process) -> Option<(&'static str, Need)> {
+fn due(relief: &Relief, info: &Info, process: &mut Process) -> Option<(&'static str, Need)> {
     if info.number("aof_enabled") == 0 {
         let is_due =
             process.has_default_snapshots && schedule::is_snapshot_due(info, SystemTime::now());

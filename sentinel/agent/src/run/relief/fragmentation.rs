@@ -3,6 +3,7 @@
 //! The agent purges unused pages first, then turns on active defragmentation. If memory still grows, or the server was built
 //! without that feature, it lowers `maxmemory` until there is room again.
 
+use duke_resp::mark::{is_marked, marked};
 use tracing::info;
 
 use super::{Info, Relief};
@@ -41,7 +42,7 @@ pub(super) struct Fragmentation {
 
 impl Fragmentation {
     /// Takes the next step. Returns whether the server is short of memory through fragmentation.
-    pub(super) async fn relieve(&mut self, relief: &Relief, info: Info<'_>, limit: u64) -> bool {
+    pub(super) async fn relieve(&mut self, relief: &Relief, info: &Info, limit: u64) -> bool {
         let process = info.number("process_id");
         if self.process != process {
             *self = Self {
@@ -68,7 +69,7 @@ impl Fragmentation {
 
     async fn adjust_max_memory(&mut self, relief: &Relief, present: u64, level: Level) {
         // Another value is the operator's, and replaces the remembered one.
-        let remembered = self.configured.filter(|_| is_lowered(present));
+        let remembered = self.configured.filter(|_| is_marked(present));
         let configured = remembered.unwrap_or(present);
         let desired = lowered(configured, level).unwrap_or(configured);
         self.configured = remembered;
@@ -99,7 +100,7 @@ async fn defragment(relief: &Relief) -> bool {
 }
 
 /// Buffers do not count: they pass, and have limits of their own.
-fn level(info: Info<'_>, limit: u64) -> Level {
+fn level(info: &Info, limit: u64) -> Level {
     let passing = [
         "mem_not_counted_for_evict",
         "mem_clients_normal",
@@ -123,12 +124,8 @@ fn level(info: Info<'_>, limit: u64) -> Level {
 fn lowered(configured: u64, level: Level) -> Option<u64> {
     let excess = level.clamp(LOWER, EMPTY) - LOWER;
     let share = configured - configured / (EMPTY - LOWER).pow(2) * excess.pow(2);
-    let size = (share / MIB).max(1) * MIB + 1;
+    let size = marked(share.max(MIB));
     (level > LOWER && size < configured).then_some(size)
-}
-
-const fn is_lowered(max_memory: u64) -> bool {
-    max_memory % MIB == 1
 }
 
 #[cfg(test)]
@@ -151,9 +148,9 @@ mod tests {
             let text = format!(
                 "used_memory:{used}\r\nused_memory_rss:{resident}\r\nmem_clients_normal:{buffers}\r\n"
             );
-            let level = level(Info(&text), 512 * MIB);
+            let level = level(&Info::parse(&text), 512 * MIB);
             let size = lowered(402 * MIB, level);
-            assert!(size.is_none_or(is_lowered));
+            assert!(size.is_none_or(is_marked));
             assert_eq!((level, size.map(|it| it / MIB)), expected, "{text}");
         }
     }

@@ -54,8 +54,7 @@ pub(in crate::run) async fn run(relief: &Relief, monitor: &Monitor) -> ! {
 /// Measures the lag, and renews the pause if it `continues`. Returns the end of that pause.
 async fn step(relief: &Relief, continues: bool, room: u64) -> Result<Option<Instant>, LinkError> {
     let mut server = Master::Own(&relief.server);
-    let text = server.order(&["INFO", "replication"]).await?;
-    let info = Info(&text);
+    let info = Info::of(server.order(&["INFO", "replication"]).await?);
     let received = info.number("slave_read_repl_offset");
     let lag = received.saturating_sub(info.number("slave_repl_offset"));
     relief.supervisor.memory.activity().lag = lag;

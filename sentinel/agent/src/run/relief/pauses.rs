@@ -8,12 +8,14 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
+use duke_resp::info::{Info, field};
+use duke_resp::valkey::version_hangs_clients;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tracing::debug;
 
 use crate::dukes::Dukes;
 use crate::link::kept::{KeptLink, PATIENCE};
-use crate::link::{Link, LinkError, field};
+use crate::link::{Link, LinkError};
 use crate::monitor::Monitor;
 use crate::settings::Settings;
 use crate::status::Status;
@@ -25,8 +27,6 @@ const RENEWAL: Duration = Duration::from_millis(10);
 /// For how long writes wait again right after a delay, while the guard measures what the waiting ones have used.
 const STEP: Duration = Duration::from_millis(4);
 const RETRY: Duration = Duration::from_millis(100);
-/// The first release of each affected Valkey series that resumes a pipelining client after a pause.
-const VALKEY_FIXES: [(&str, u32); 2] = [("9.0.", 6), ("9.1.", 2)];
 
 #[derive(Debug)]
 pub(in crate::run) struct Pauses {
@@ -69,16 +69,16 @@ impl Master<'_> {
 
     /// Whether the server's clients survive a pause. Fails if another server is no longer the master.
     async fn may_pause(&mut self) -> Result<bool, LinkError> {
-        let info = self.order(&["INFO", "server", "replication"]).await?;
-        if matches!(self, Self::Other(_)) && field(&info, "role") != Some("master") {
+        let info = Info::of(self.order(&["INFO", "server", "replication"]).await?);
+        if matches!(self, Self::Other(_)) && !info.is_master() {
             return Err(LinkError::Closed);
         }
         Ok(!hangs_clients(&info) && !self.is_migrating(&info).await)
     }
 
     /// Whether the server of this `INFO` exports or imports slots. Redis cancels that at any `CLIENT PAUSE`, and Valkey does not.
-    pub(super) async fn is_migrating(&mut self, info: &str) -> bool {
-        if field(info, "redis_mode") != Some("cluster") {
+    pub(super) async fn is_migrating(&mut self, info: &Info) -> bool {
+        if info.text("redis_mode") != "cluster" {
             return false;
         }
         let cluster = self.order(&["CLUSTER", "INFO"]).await.unwrap_or_default();
@@ -146,12 +146,12 @@ impl Pauses {
 
     async fn master(&self) -> Result<Master<'_>, LinkError> {
         let mut own = Master::Own(&self.server);
-        let info = own.order(&["INFO", "replication"]).await?;
-        if field(&info, "role") == Some("master") {
+        let info = Info::of(own.order(&["INFO", "replication"]).await?);
+        if info.is_master() {
             return Ok(own);
         }
-        let host = field(&info, "master_host").and_then(|it| it.parse().ok());
-        let host = host.filter(|_| field(&info, "master_link_status") == Some("up"));
+        let host = info.get("master_host").and_then(|it| it.parse().ok());
+        let host = host.filter(|_| info.is_synced_replica());
         let (host, tls) = (host.ok_or(LinkError::Closed)?, self.dukes.required_tls());
         let entered = patiently(async {
             let link = Link::connect_to_peer(&self.settings, tls, host).await?;
@@ -166,29 +166,6 @@ async fn patiently<T>(work: impl Future<Output = Result<T, LinkError>>) -> Resul
 }
 
 /// Whether the server of this `INFO` can leave a pipelining client without a reply after a pause.
-pub(super) fn hangs_clients(info: &str) -> bool {
-    let version = field(info, "valkey_version").unwrap_or_default();
-    VALKEY_FIXES.into_iter().any(|(series, fixed)| {
-        let patch = version.strip_prefix(series);
-        patch.is_some_and(|it| it.parse().is_ok_and(|patch: u32| patch < fixed))
-    })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_the_affected_valkey_releases_hang_clients() {
-        for (line, expected) in [
-            ("redis_version:9.1.0", false),
-            ("valkey_version:8.1.4", false),
-            ("valkey_version:9.0.5", true),
-            ("valkey_version:9.0.6", false),
-            ("valkey_version:9.1.0", true),
-            ("valkey_version:9.1.10", false),
-        ] {
-            assert_eq!(hangs_clients(&format!("{line}\r\n")), expected, "{line}");
-        }
-    }
+pub(super) fn hangs_clients(info: &Info) -> bool {
+    version_hangs_clients(info.text("valkey_version"))
 }

@@ -3,6 +3,8 @@
 
 use std::collections::BTreeMap;
 
+use duke_resp::mark::is_marked;
+
 use super::Directive;
 
 /// Directives whose values are sizes in memory.
@@ -128,7 +130,7 @@ pub fn is_from_agent(directive: &str, present: &str) -> bool {
         "maxmemory",
         "maxmemory-clients",
     ];
-    names.contains(&directive) && size(present).is_some_and(|it| it % (1 << 20) == 1)
+    names.contains(&directive) && size(present).is_some_and(is_marked)
 }
 
 /// The buffer limits that an agent sets while it sheds clients. It restores the previous ones itself.

@@ -8,7 +8,6 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use tokio::time::Instant;
 
 use super::Info;
-use crate::link::field;
 
 /// The operator's save points for a server without an AOF.
 pub(super) const SAVE_POINTS: &str = "900 1 300 10";
@@ -47,11 +46,11 @@ impl Rewrites {
     /// Takes a report of a server with an AOF, whose volume has this many bytes `available`.
     pub(super) fn need(
         &mut self,
-        info: Info<'_>,
+        info: &Info,
         available: Option<u64>,
         now: Instant,
     ) -> Option<Need> {
-        let (size, data) = (info.number("aof_current_size"), info.counted());
+        let (size, data) = (info.number("aof_current_size"), info.counted_memory());
         self.measure(size, now);
         if is_busy(info) {
             self.retry = self.retry.map(|(_, wait)| (now, wait));
@@ -102,17 +101,17 @@ impl Rewrites {
 }
 
 /// Whether the server is about to reach one of the [`SAVE_POINTS`]. It repeats a failed snapshot itself.
-pub(super) fn is_snapshot_due(info: Info<'_>, now: SystemTime) -> bool {
+pub(super) fn is_snapshot_due(info: &Info, now: SystemTime) -> bool {
     let now = now.duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
     let age = now.saturating_sub(info.number("rdb_last_save_time"));
     let changes = info.number("rdb_changes_since_last_save");
     let is_reached = |(seconds, least)| age >= seconds && changes >= least;
     EARLY_SAVE_POINTS.into_iter().any(is_reached)
-        && field(info.0, "rdb_last_bgsave_status") == Some("ok")
+        && info.get("rdb_last_bgsave_status") == Some("ok")
         && !is_busy(info)
 }
 
-fn is_busy(info: Info<'_>) -> bool {
+fn is_busy(info: &Info) -> bool {
     let flags = [
         "loading",
         "master_sync_in_progress",
@@ -146,7 +145,7 @@ mod tests {
             (600, 300, 400, None, Some(Urgent)),
         ] {
             let (text, available) = (report(size, base, data, ""), available.map(|it| it << 20));
-            let need = Rewrites::default().need(Info(&text), available, Instant::now());
+            let need = Rewrites::default().need(&Info::parse(&text), available, Instant::now());
             assert_eq!(need, expected, "{text}");
         }
     }
@@ -157,7 +156,7 @@ mod tests {
             let (mut rewrites, began) = (Rewrites::default(), Instant::now());
             let needs = [(0, 300), (10, 400), (15, last)].map(|(seconds, size)| {
                 let now = began + Duration::from_secs(seconds);
-                rewrites.need(Info(&report(size, 300, 400, "")), None, now)
+                rewrites.need(&Info::parse(&report(size, 300, 400, "")), None, now)
             });
             assert_eq!(needs, [None, None, expected], "{last}");
         }
@@ -169,7 +168,7 @@ mod tests {
         let text = report(600, 300, 400, "");
         let attempts = (0..400).filter(|seconds| {
             let now = began + Duration::from_secs(*seconds);
-            let need = rewrites.need(Info(&text), None, now);
+            let need = rewrites.need(&Info::parse(&text), None, now);
             need.inspect(|_| rewrites.attempt(now)).is_some()
         });
         assert_eq!(
@@ -183,7 +182,7 @@ mod tests {
         for flag in ["rdb_bgsave_in_progress", "aof_rewrite_scheduled", "loading"] {
             let text = report(600, 300, 400, &format!("{flag}:1\r\n"));
             assert_eq!(
-                Rewrites::default().need(Info(&text), None, Instant::now()),
+                Rewrites::default().need(&Info::parse(&text), None, Instant::now()),
                 None
             );
         }
@@ -204,7 +203,7 @@ mod tests {
             );
             let now = UNIX_EPOCH + Duration::from_secs(1000 + age);
             assert_eq!(
-                is_snapshot_due(Info(&text), now),
+                is_snapshot_due(&Info::parse(&text), now),
                 expected,
                 "{age} s: {text}"
             );
