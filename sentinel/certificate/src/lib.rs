@@ -1,8 +1,8 @@
-//! Which servers are believed who answer by TLS.
+//! Verifies the TLS certificate of a server that is contacted by IP address.
 //!
-//! Whoever calls a server knows its address, which its certificate seldom holds. So the address is not looked for: the
-//! certificate has to be vouched for by a trusted authority, and may have to hold one of a few names that are known
-//! beforehand. Where nobody could give a server another certificate otherwise, one that has run out will do.
+//! A certificate seldom lists its server's address, so the address is not checked. The certificate must be signed by a trusted CA,
+//! and callers can also require one of a few known names. Callers can accept an expired certificate where rejecting it would leave
+//! no way to give the server a new one.
 
 use std::sync::Arc;
 
@@ -15,18 +15,18 @@ use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
 use rustls::{CertificateError, DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
 
-/// Looks at a server's certificate; at its address never.
+/// Verifies a server's certificate, and ignores the server's address.
 #[derive(Debug)]
 pub struct ServerVerifier {
     trusted: Arc<RootCertStore>,
     algorithms: WebPkiSupportedAlgorithms,
-    /// None if any name will do.
+    /// `None` if any name is accepted.
     names: Option<Vec<ServerName<'static>>>,
     forgives_age: bool,
 }
 
 impl ServerVerifier {
-    /// Believes whoever `trusted` vouches for, whatever its name, as long as its certificate is valid.
+    /// Accepts a currently valid certificate with any name that a CA in `trusted` has signed.
     #[must_use]
     pub fn new(trusted: Arc<RootCertStore>, provider: &CryptoProvider) -> Self {
         Self {
@@ -37,14 +37,14 @@ impl ServerVerifier {
         }
     }
 
-    /// Believes only those of them whose certificate holds one of `names`.
+    /// Also requires the certificate to contain one of `names`.
     #[must_use]
     pub fn with_names(mut self, names: Vec<ServerName<'static>>) -> Self {
         self.names = Some(names);
         self
     }
 
-    /// Also believes them before and after the time for which their certificate was issued.
+    /// Also accepts a certificate that has expired or is not valid yet.
     #[must_use]
     pub fn at_any_time(mut self) -> Self {
         self.forgives_age = true;
@@ -66,7 +66,7 @@ impl ServerVerifier {
     }
 }
 
-/// The moment next to the present one at which a certificate was valid that is not now.
+/// The nearest time at which a certificate is valid, if it was rejected as expired or not yet valid.
 fn moment_of_validity(error: &Error) -> Option<UnixTime> {
     if let Error::InvalidCertificate(CertificateError::ExpiredContext { not_after, .. }) = error {
         return Some(*not_after);

@@ -1,4 +1,4 @@
-//! The other side: one short page, asked for by its path.
+//! A minimal HTTP client: one GET per connection, with limits on time and response size.
 
 use std::io;
 use std::net::SocketAddr;
@@ -17,11 +17,11 @@ use tokio::time::timeout;
 /// The largest page that is read, in bytes.
 const PAGE_BYTES_MAX: usize = 64 * 1024;
 
-/// Asks whoever listens at `address` for the page at `path`, and takes no longer than `patience`.
+/// Requests `path` from `address`, with `patience` as the overall timeout.
 ///
 /// # Errors
 ///
-/// Whatever keeps the page from being read. Nobody listens there if it is of the kind `ConnectionRefused`.
+/// Any failure to connect or to read the response. The kind `ConnectionRefused` means that no process listens at the address.
 pub async fn get(
     address: SocketAddr,
     path: &str,
@@ -30,7 +30,7 @@ pub async fn get(
     get_by(TcpStream::connect(address), address, path, patience).await
 }
 
-/// The same by a connection to `address` that the caller makes, such as one by TLS. Making it counts against `patience`.
+/// Like [`get`], over a connection that the caller opens, for example with TLS. Connecting counts against `patience`.
 ///
 /// # Errors
 ///
@@ -65,7 +65,7 @@ async fn ask(
         Ok((head.status, String::from_utf8_lossy(&text).into_owned()))
     };
     let driven = async {
-        // How it ended shows in the answer.
+        // A failed connection also fails the request, which reports the error.
         drop(connection.await);
         std::future::pending().await
     };

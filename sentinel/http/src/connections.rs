@@ -1,8 +1,8 @@
-//! Who may be connected: so many at a time, and nobody at the expense of others.
+//! Limits the number of concurrent connections without letting one client lock out the others.
 //!
-//! When all places are taken, whoever holds most of them loses its oldest; of several who hold as many, rather one who has
-//! not said yet what it wants. A stranger can thus keep neither the kubelet nor anybody else from being answered, however
-//! many connections it opens and whatever it does with them.
+//! Above the limit, the address with the most connections loses its oldest one. Connections that have not sent a request yet are
+//! closed first. An unauthenticated client therefore cannot block the kubelet's probes, however many connections it opens or leaves
+//! idle.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::IpAddr;
@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use tokio::task::AbortHandle;
 
-/// The connections that are served now.
+/// The connections that are being served.
 #[derive(Debug)]
 pub struct Connections {
     known: VecDeque<Connection>,
@@ -22,12 +22,12 @@ pub struct Connections {
 struct Connection {
     from: IpAddr,
     task: AbortHandle,
-    /// Whether it has said what it wants.
+    /// Whether the client has sent its request.
     asked: Arc<AtomicBool>,
 }
 
 impl Connections {
-    /// None yet, and so many at a time.
+    /// Creates an empty set with room for `places` connections.
     #[must_use]
     pub const fn new(places: usize) -> Self {
         Self {
@@ -36,8 +36,8 @@ impl Connections {
         }
     }
 
-    /// Takes in one more, which `task` serves; ends another one if they are too many. `asked` becomes true when it has said
-    /// what it wants.
+    /// Adds the connection that `task` serves, and aborts one if that exceeds the limit. The task sets `asked` once the client has
+    /// sent its request.
     pub fn admit(&mut self, from: IpAddr, task: AbortHandle, asked: Arc<AtomicBool>) {
         self.known.retain(|known| !known.task.is_finished());
         let from = from.to_canonical();
@@ -50,7 +50,7 @@ impl Connections {
         }
     }
 
-    /// The oldest connection of whoever has most.
+    /// The connection to abort: the oldest of the addresses that have the most, preferring one without a request.
     fn dearest(&self) -> Option<usize> {
         let mut counts = BTreeMap::<IpAddr, usize>::new();
         for known in &self.known {

@@ -1,7 +1,7 @@
-//! A port that tells short pages by HTTP: what the kubelet's probes and monitoring ask, and the operator.
+//! A small HTTP server and client for kubelet probes, metrics and the operator's queries.
 //!
-//! Anybody may ask. Each connection is for one GET, takes a bounded time, and nobody keeps others from being answered,
-//! however many connections they open and whatever they do with them. A port that has a certificate tells the same pages by TLS, too.
+//! The server does not authenticate clients. Each connection serves one GET and has a time limit. A client cannot lock others out,
+//! however many connections it opens or leaves idle. A port that has a certificate also serves the same pages over TLS.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -30,31 +30,31 @@ mod client;
 mod connections;
 mod port;
 
-/// Connections that are served at a time.
+/// The maximum number of concurrent connections.
 pub const CONNECTIONS_MAX: usize = 64;
-/// How long whoever is asked whether it is ready puts off a no that is no news. The kubelet asks once a second, and waits
-/// as long: so it hears at once of who becomes ready, and not at its next question.
+/// How long a readiness endpoint delays a repeated negative answer. The kubelet probes once a second with a timeout of one second,
+/// so it learns of readiness at once instead of at its next probe.
 pub const HOPE: Duration = Duration::from_millis(800);
-/// How long a client may take to say what it wants.
+/// How long a client may take to send its request.
 const REQUEST_PATIENCE: Duration = Duration::from_secs(2);
-/// The largest request, in bytes: the least that hyper allows. Prometheus sends some three hundred.
+/// The maximum request size in bytes, which is the smallest that hyper allows. Prometheus sends about 300 bytes.
 const REQUEST_BYTES_MAX: usize = 8192;
-/// Rest after a connection could not be accepted, as when there are no files left.
+/// The delay after a failed `accept`, for example when file descriptors have run out.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// The answer to one request.
+/// The response to one request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Page {
-    /// Whether it is what was asked for.
+    /// The HTTP status.
     pub status: StatusCode,
-    /// What kind of text it is, as in the header `content-type`; empty if it is for people.
+    /// The `content-type` header, or an empty string for plain text without that header.
     pub format: &'static str,
-    /// The text.
+    /// The body.
     pub text: Bytes,
 }
 
 impl Page {
-    /// A line for people.
+    /// A response with one line of plain text.
     #[must_use]
     pub fn line(status: StatusCode, line: &str) -> Self {
         Self {
@@ -64,7 +64,7 @@ impl Page {
         }
     }
 
-    /// What monitoring is told, in the text format of `OpenMetrics`.
+    /// A response with metrics in the `OpenMetrics` text format.
     #[must_use]
     pub fn metrics(text: String) -> Self {
         Self {
@@ -74,7 +74,7 @@ impl Page {
         }
     }
 
-    /// What is told where nothing is.
+    /// The response for an unknown path.
     #[must_use]
     pub fn missing() -> Self {
         Self::line(StatusCode::NOT_FOUND, "no such page")
@@ -91,10 +91,10 @@ impl Page {
     }
 }
 
-/// Tells everybody who comes to `port` the page that they ask for, for ever.
+/// Serves `pages` on `port` forever.
 ///
-/// An answer may take `patience`; then the connection is closed without one. After each connection that it takes in it
-/// takes a `rest`, which bounds how many those are in a second.
+/// If a response takes longer than `patience`, the connection is closed without it. The server sleeps for `rest` after each
+/// accepted connection, which limits their rate.
 pub async fn serve<Pages, Answer>(
     port: impl Into<Port>,
     patience: Duration,

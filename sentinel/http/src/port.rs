@@ -1,4 +1,6 @@
-//! Where pages are asked for: in clear, or by TLS at the same port. Clients are told apart by their first byte.
+//! Accepts plaintext and TLS clients on the same port, and distinguishes them by their first byte.
+//!
+//! Handshakes are rate-limited per client address, so one client cannot use up the process's CPU time with them.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -16,32 +18,32 @@ use tokio_rustls::LazyConfigAcceptor;
 
 use crate::REQUEST_PATIENCE;
 
-/// The first byte of a TLS handshake (RFC 8446, 5.1). No request in clear begins with it.
+/// The first byte of a TLS handshake (RFC 8446, 5.1). No plaintext request begins with it.
 const HANDSHAKE: u8 = 22;
-/// From one handshake with an address to the next, at least. A signature by a large RSA key takes some milliseconds, and
-/// anybody may ask for one.
+/// The minimum interval between handshakes with one address. Signing with a large RSA key takes milliseconds, and any client can
+/// request it.
 const HANDSHAKE_PERIOD: Duration = Duration::from_millis(50);
 
-/// A listener, and the certificate that it shows to whoever comes by TLS.
+/// A listener with an optional certificate for TLS clients.
 #[derive(Debug)]
 pub struct Port {
     pub(crate) listener: TcpListener,
     pub(crate) tls: Option<Arc<Tls>>,
 }
 
-/// How handshakes are made.
+/// The TLS configuration and the handshake rate limiter.
 #[derive(Debug)]
 pub(crate) struct Tls {
     config: Arc<ServerConfig>,
     turns: Mutex<Turns>,
 }
 
-/// When each address that came just now may shake hands again. Nobody waits for another address.
+/// The time of the next permitted handshake for each recent client address. Addresses do not delay each other.
 #[derive(Debug, Default)]
 struct Turns(BTreeMap<IpAddr, Instant>);
 
 impl Turns {
-    /// When a client that comes `now` has its turn; never if it would have given up by then.
+    /// Reserves the time of a handshake for a client that arrives `now`. Returns `None` if the request would time out first.
     fn take(&mut self, client: IpAddr, now: Instant) -> Option<Instant> {
         self.0.retain(|_, next| *next > now);
         let next = self.0.entry(client).or_insert(now);
@@ -63,18 +65,18 @@ impl From<TcpListener> for Port {
 }
 
 impl Port {
-    /// One that speaks TLS, too, if there is a `certificate`, which is asked anew for each handshake. Clients need none: a
-    /// kubelet has none to show.
+    /// Creates a port that also accepts TLS if there is a `certificate`, which is resolved again for each handshake. Client
+    /// certificates are not requested, because the kubelet has none.
     #[must_use]
     pub fn new(listener: TcpListener, certificate: Option<Arc<dyn ResolvesServerCert>>) -> Self {
         let tls = certificate.and_then(|certificate| {
             let builder = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()));
-            // This provider has all that the default versions need.
+            // This provider supports all default versions.
             let builder = builder.with_safe_default_protocol_versions().ok()?;
             let mut config = builder
                 .with_no_client_auth()
                 .with_cert_resolver(certificate);
-            // A resumed session would go on believing a certificate that was replaced.
+            // A resumed session would keep trusting a certificate that has been replaced.
             config.session_storage = Arc::new(rustls::server::NoServerSessionStorage {});
             config.send_tls13_tickets = 0;
             let (config, turns) = (Arc::new(config), Mutex::default());
@@ -83,7 +85,7 @@ impl Port {
         Self { listener, tls }
     }
 
-    /// Accepts a client of another protocol. The future completes its handshake, if any, and says whether there was one.
+    /// Accepts a client of another protocol. The future completes its TLS handshake, if any, and returns whether there was one.
     #[doc(hidden)]
     pub async fn accept(
         &self,
@@ -109,7 +111,7 @@ async fn begins_handshake(stream: &TcpStream) -> io::Result<bool> {
     Ok(first == [HANDSHAKE])
 }
 
-/// Shakes hands with a client that begins a handshake; when to give up is the caller's business.
+/// Completes a TLS handshake if the client begins one. The caller must apply a timeout.
 pub(crate) async fn open(stream: TcpStream, tls: Option<Arc<Tls>>) -> io::Result<Box<dyn Stream>> {
     let Some(tls) = tls else {
         return Ok(Box::new(stream));

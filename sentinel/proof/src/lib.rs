@@ -1,4 +1,4 @@
-//! How two who know the same password prove that to each other, without saying it.
+//! Mutual challenge-response authentication with a shared password, which is never sent. Dukes and agents use it.
 //!
 //! ```text
 //!  initiator                                     responder
@@ -8,16 +8,15 @@
 //!                                    ◀─────────  proof, or -WRONGPASS
 //! ```
 //!
-//! A proof is an HMAC with the password as its key, over everything that tells this exchange from all
-//! others: who proves, the group, the user, and both sides' names and nonces. So it is worth nothing on
-//! another connection, to another Duke, in another group, or sent back to whoever made it.
+//! A proof is an HMAC, keyed with the password, of everything that identifies the exchange: the proving side, the group, the
+//! user, and both sides' names and nonces. It cannot be replayed on another connection, to another Duke or in another group,
+//! or be reflected to its sender.
 //!
-//! The initiator proves first: whoever only knocks at a Duke gets no proof by which passwords could be
-//! tried. It may send its questions right behind its own proof, as long as it believes no answer before
-//! the responder has proved itself, too.
+//! The initiator proves first, so a client that merely connects gets no proof to guess passwords against. The initiator may
+//! pipeline requests after its proof, but must trust no reply until it has verified the responder's proof.
 //!
-//! Does no input or output and draws no random numbers: nonces come from whoever takes part. Whoever passes
-//! on everything between two who prove themselves is not noticed; against that only encryption helps.
+//! The crate does no I/O and generates no random numbers: callers supply the nonces. The exchange does not detect an attacker
+//! who relays all traffic between the two sides. Only encryption protects against that.
 
 #![cfg_attr(
     not(test),
@@ -38,10 +37,10 @@ use duke_resp::Frame;
 use hmac::{Hmac, KeyInit as _, Mac as _};
 use sha2::Sha256;
 
-/// The longest name, in bytes.
+/// The maximum length of a party's name, in bytes.
 const NAME_BYTES_MAX: usize = 64;
 
-/// A number that nobody can foresee and that is used once.
+/// An unpredictable number that is used once.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Nonce(pub u128);
 
@@ -60,10 +59,10 @@ impl fmt::Display for Nonce {
     }
 }
 
-/// As whom the initiator wants to be known, which decides whose password both sides have to know.
+/// The user that the initiator authenticates as, which selects the password that both sides must know.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum User {
-    /// The agent beside a data server.
+    /// The agent of a data server.
     Agent,
     /// Another Duke.
     Duke,
@@ -86,26 +85,26 @@ impl User {
     }
 }
 
-/// Who proves something.
+/// A side of the exchange.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Side {
-    /// Whoever connected.
+    /// The side that opened the connection.
     Initiator,
-    /// Whoever was connected to.
+    /// The side that accepted the connection.
     Responder,
 }
 
-/// What one side says of itself.
+/// The name and nonce that one side sends.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Party {
-    /// A Duke's id, or the address of an agent's server.
+    /// A Duke's ID, or the address of an agent's server.
     pub name: String,
-    /// Its nonce, which makes the other side's proof one for this exchange.
+    /// The nonce that binds the other side's proof to this exchange.
     pub nonce: Nonce,
 }
 
 impl Party {
-    /// Reads what somebody says of itself; nothing if that is not well-formed.
+    /// Returns `None` if the name or the nonce is malformed.
     fn read(name: &str, nonce: &str) -> Option<Self> {
         let is_name = (1..=NAME_BYTES_MAX).contains(&name.len())
             && name.bytes().all(|b| b.is_ascii_graphic());
@@ -114,7 +113,7 @@ impl Party {
         Some(Self { name, nonce })
     }
 
-    /// The command by which the initiator begins.
+    /// The `DUKE CHALLENGE` command with which the initiator begins.
     #[must_use]
     pub fn challenge(&self, user: User) -> [String; 5] {
         let Self { name, nonce } = self;
@@ -122,20 +121,20 @@ impl Party {
         words.map(str::to_owned)
     }
 
-    /// Reads the arguments of that command.
+    /// Parses the arguments of `DUKE CHALLENGE`.
     #[must_use]
     pub fn challenged(user: &str, name: &str, nonce: &str) -> Option<(User, Self)> {
         Some((User::read(user)?, Self::read(name, nonce)?))
     }
 
-    /// The responder's answer to it.
+    /// The responder's reply to `DUKE CHALLENGE`.
     #[must_use]
     pub fn answer(&self) -> Frame {
         let name = Frame::bulk(self.name.clone());
         Frame::Array(vec![name, Frame::bulk(self.nonce.to_string())])
     }
 
-    /// Reads that answer.
+    /// Parses the reply to `DUKE CHALLENGE`.
     #[must_use]
     pub fn answered(reply: &Frame) -> Option<Self> {
         let [name, nonce] = reply.as_array()? else {
@@ -149,22 +148,21 @@ fn text(frame: &Frame) -> Option<&str> {
     std::str::from_utf8(frame.as_text()?).ok()
 }
 
-/// Everything both sides know once they have told each other their nonces.
+/// The values that both sides know once they have exchanged nonces.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Exchange {
     /// The group's name.
     pub group: String,
-    /// As whom the initiator wants to be known.
+    /// The user that the initiator authenticates as.
     pub user: User,
-    /// Whoever connected.
+    /// The side that opened the connection.
     pub initiator: Party,
-    /// Whoever was connected to.
+    /// The side that accepted the connection.
     pub responder: Party,
 }
 
 impl Exchange {
-    /// The command by which the initiator proves that it knows one of these passwords, whichever of them the
-    /// responder knows, too.
+    /// The initiator's `DUKE PROVE` command. It has one proof per password, because the responder may know only one of them.
     #[must_use]
     pub fn prove(&self, passwords: &[&str]) -> Vec<String> {
         let proofs = passwords
@@ -174,23 +172,23 @@ impl Exchange {
         command.into_iter().chain(proofs).collect()
     }
 
-    /// What `side` says to prove that it knows `password`.
+    /// The proof that `side` knows `password`.
     #[must_use]
     pub fn proof(&self, side: Side, password: &str) -> String {
         write_proof(self.mac(side, password).finalize().into_bytes().into())
     }
 
-    /// The first of these passwords that `side` has proved to know. An empty one is none.
+    /// The first of these passwords that matches the proof of `side`. An empty password never matches.
     #[must_use]
     pub fn proven<'a>(&self, side: Side, passwords: &[&'a str], proof: &str) -> Option<&'a str> {
         let proof = read_proof(proof)?;
         passwords.iter().copied().find(|password| {
-            // In a time that does not depend on where they differ.
+            // The comparison takes constant time.
             !password.is_empty() && self.mac(side, password).verify_slice(&proof).is_ok()
         })
     }
 
-    /// Whether the responder's answer to the initiator's proof is a proof, too.
+    /// Whether the reply to `DUKE PROVE` is a valid proof of the responder.
     #[must_use]
     pub fn is_proven_by(&self, reply: &Frame, passwords: &[&str]) -> bool {
         let proof = text(reply).unwrap_or_default();
@@ -214,20 +212,20 @@ impl Exchange {
             &self.responder.name,
             responders,
         ] {
-            // With its length before it no field can pass for the end of another one.
+            // The length prefix keeps the boundaries between fields unambiguous.
             mac.update(format!("{}:{field}", field.len()).as_bytes());
         }
         mac
     }
 }
 
-/// The passwords in a file, one a line: all are valid, and the first is the one to log in with.
+/// The passwords in a file, one per line. All are valid, and the first is used to log in.
 pub fn passwords(file: &str) -> impl Iterator<Item = &str> {
     file.lines().filter(|line| !line.is_empty())
 }
 
-/// What tells these passwords from others, for whoever knows them, without telling them: 16 hexadecimal digits. Only for
-/// passwords that nobody can guess.
+/// A digest of 16 hexadecimal digits, which lets two holders compare passwords without revealing them. Use it only for passwords
+/// that cannot be guessed.
 #[must_use]
 pub fn fingerprint(passwords: &[&str]) -> String {
     let mut mac = keyed(b"fingerprint of passwords");

@@ -1,8 +1,8 @@
-//! What the operator shows to an agent to be told a page by HTTP, where there is no room for an exchange.
+//! Authenticates the operator's HTTP requests to an agent, where a single request leaves no room for a challenge.
 //!
-//! A ticket is an HMAC of the agent's address, with the agents' password as its key: whoever gets one because it has taken
-//! over that address is let in by no other agent. Who overhears one can use it again, and has overheard the page, too. So
-//! nothing may be changed for a ticket.
+//! A ticket is an HMAC of the agent's address, keyed with the agents' password. A process that receives one after taking over that
+//! address cannot use it at any other agent. An eavesdropper can replay a ticket, but has already seen the response. A ticket must
+//! therefore never authorise a change.
 
 use std::net::IpAddr;
 
@@ -11,12 +11,12 @@ use sha2::Sha256;
 
 use crate::{keyed, read_proof, write_proof};
 
-/// What stands before each ticket in a query.
+/// The prefix of each ticket in a query string.
 const PARAMETER: &str = "ticket=";
-/// No more of a query is looked at: two passwords are valid at a time.
+/// The number of query parameters that are checked. Only two passwords are valid at a time.
 const TICKETS_MAX: usize = 4;
 
-/// The query of a URL, with one ticket for the agent at `host` by each of these passwords: `ticket=…&ticket=…`.
+/// A query string with one ticket per password for the agent at `host`: `ticket=…&ticket=…`.
 #[must_use]
 pub fn query(host: IpAddr, passwords: &[impl AsRef<str>]) -> String {
     let ticket = |password: &str| write_proof(mac(host, password).finalize().into_bytes().into());
@@ -25,7 +25,7 @@ pub fn query(host: IpAddr, passwords: &[impl AsRef<str>]) -> String {
     parameters.join("&")
 }
 
-/// Whether a query has a ticket for the agent at `host` by one of these passwords. An empty one is none.
+/// Whether a query string has a valid ticket for the agent at `host`. An empty password never matches.
 #[must_use]
 pub fn is_in(query: &str, host: IpAddr, passwords: &[impl AsRef<str>]) -> bool {
     let parameters = query.split('&').take(TICKETS_MAX);
@@ -36,7 +36,7 @@ pub fn is_in(query: &str, host: IpAddr, passwords: &[impl AsRef<str>]) -> bool {
     })
 }
 
-/// What an [exchange](crate::Exchange) proves begins with a digit, so that neither passes for the other.
+/// The message of an [exchange](crate::Exchange) begins with a digit, so a ticket and a proof cannot be confused.
 fn mac(host: IpAddr, password: &str) -> Hmac<Sha256> {
     keyed(password.as_bytes()).chain_update(format!("ticket for {host}"))
 }

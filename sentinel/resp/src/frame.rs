@@ -1,20 +1,19 @@
-//! One value of the wire protocol, and how it is written in either dialect.
+//! Represents one value of the wire protocol, and encodes it in RESP2 or RESP3.
 //!
-//! Decides how a value looks in RESP2 and RESP3; touches only the buffer it is given. Code that
-//! answers a client builds a [`Frame`] without knowing which dialect the client speaks: whatever
-//! RESP2 cannot say is lowered while encoding, as the server does.
+//! Code that answers a client builds a [`Frame`] without knowing the client's protocol version. The encoder converts the types that
+//! RESP2 lacks in the same way as Redis.
 
 use std::fmt::Write as _;
 
 use bytes::{BufMut as _, Bytes, BytesMut};
 
-/// The dialect of one connection; RESP2 until the client says `HELLO 3`.
+/// The protocol version of a connection: RESP2 until the client sends `HELLO 3`.
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
 pub enum Protocol {
-    /// The dialect every client starts with.
+    /// The version that every client starts with.
     #[default]
     Resp2,
-    /// The typed dialect, with maps, sets, pushes, booleans and doubles.
+    /// The version with maps, sets, pushes, booleans and doubles.
     Resp3,
 }
 
@@ -77,7 +76,7 @@ impl Frame {
         Self::Error(text.into())
     }
 
-    /// An integer; one that the wire cannot say becomes the greatest it can.
+    /// An integer, or `i64::MAX` if the number does not fit an `i64`.
     #[must_use]
     pub fn number(number: impl TryInto<i64>) -> Self {
         Self::Integer(number.try_into().unwrap_or(i64::MAX))
@@ -211,7 +210,7 @@ pub fn encode(frame: &Frame, protocol: Protocol, buffer: &mut BytesMut) {
     }
 }
 
-/// Appends a request as clients send it: the same bytes as those of [`Frame::command`], which is not built for that.
+/// Appends a request as clients send it. The bytes equal those of [`Frame::command`], but no frame is allocated.
 pub fn encode_command(words: &[impl AsRef<[u8]>], buffer: &mut BytesMut) {
     encode_length(b'*', words.len(), buffer);
     for word in words {
@@ -242,7 +241,7 @@ fn encode_line(kind: u8, text: &[u8], buffer: &mut BytesMut) {
 }
 
 fn encode_length(kind: u8, length: usize, buffer: &mut BytesMut) {
-    // Nearly all are short, and formatting is dear.
+    // Nearly all lengths have one digit, and formatting is slow.
     if let Ok(digit @ 0..=9) = u8::try_from(length) {
         return buffer.put_slice(&[kind, b'0'.saturating_add(digit), b'\r', b'\n']);
     }

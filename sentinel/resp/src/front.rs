@@ -1,11 +1,11 @@
-//! A look at the request in front of a buffer, which is left where it is.
+//! Inspects the first request in a buffer without consuming or copying it.
 //!
-//! For whoever may answer some requests without taking them apart. Knows only the one form that client
-//! libraries write; everything else is left to the [`RequestDecoder`](crate::RequestDecoder), which takes
-//! for a request whatever is one here.
+//! This is a fast path for callers that can answer some requests without decoding them. It recognises only the form that client
+//! libraries send, and leaves everything else to the [`RequestDecoder`](crate::RequestDecoder). That decoder reads the same words
+//! from any request that is recognised here.
 
-/// The words of the request in front, and how many bytes it takes, if it is whole and is an array of
-/// exactly so many bulk strings, none longer than 99 bytes.
+/// The words and the length in bytes of the first request, if it is a complete array of exactly `N` bulk strings of at most 99
+/// bytes each.
 #[must_use]
 pub fn peek<const N: usize>(buffer: &[u8]) -> Option<([&[u8]; N], usize)> {
     let count = u8::try_from(N)

@@ -1,7 +1,6 @@
-//! Splitting one line typed by a person into words, with the server's quoting rules.
+//! Splits a line into words with Redis's quoting rules.
 //!
-//! The same rules hold for inline commands and for the lines of a configuration file, which is why
-//! the function is public. Pure.
+//! The rules apply to inline commands and to the lines of a configuration file, which is why the function is public.
 
 use bytes::{Bytes, BytesMut};
 use thiserror::Error;

@@ -1,9 +1,9 @@
-//! Decimal numbers as the server reads them in length lines.
+//! Parses decimal numbers as Redis does in length lines.
 //!
-//! Stricter than [`str::parse`]: no `+`, no leading zeros, no minus zero, so that every number has
-//! exactly one spelling and what one implementation takes for a length another does too.
+//! This is stricter than [`str::parse`]: it rejects `+`, leading zeros and minus zero. Every number has exactly one spelling, so
+//! this parser and the server's agree on what a valid length is.
 
-/// Reads all of `text` as a signed 64-bit number, or nothing.
+/// Parses all of `text` as a signed 64-bit number.
 pub(crate) fn parse(text: &[u8]) -> Option<i64> {
     let (digits, negative) = match text {
         [b'-', digits @ ..] => (digits, true),
@@ -17,7 +17,7 @@ pub(crate) fn parse(text: &[u8]) -> Option<i64> {
     digits.iter().try_fold(0_i64, |value, byte| {
         let digit = i64::from(byte.checked_sub(b'0').filter(|digit| *digit <= 9)?);
         let value = value.checked_mul(10)?;
-        // Counting downwards for negative numbers reaches i64::MIN, which has no positive twin.
+        // Accumulate negative numbers downwards, because the magnitude of `i64::MIN` does not fit an `i64`.
         if negative {
             value.checked_sub(digit)
         } else {

@@ -1,8 +1,8 @@
-//! What servers send: every type of both dialects.
+//! Decodes a server's replies, in RESP2 and RESP3.
 //!
-//! Decides where a reply ends and refuses what is malformed or beyond the limits: a data server is
-//! trusted as little as a client. Input may come in pieces of any size: a byte is looked at once,
-//! and an array that arrives slowly is not started over. Nesting costs no stack while decoding.
+//! A data server is trusted as little as a client, so malformed and oversized replies are rejected. Input may arrive in pieces of
+//! any size: each byte is examined once, and a partly received array is not parsed again. Decoding does not recurse, so nesting
+//! uses no stack.
 
 use bytes::{Buf as _, Bytes, BytesMut};
 use thiserror::Error;
@@ -13,16 +13,16 @@ use crate::number;
 /// The longest status, error or length line in bytes.
 const LINE_BYTES_MAX: usize = 64 * 1024;
 
-/// Why a server's bytes cannot be read any further.
+/// Why decoding of a server's replies cannot continue.
 #[derive(Clone, Copy, Debug, Eq, Error, PartialEq)]
 pub enum ReplyError {
     /// A line that ends without a carriage return, or a string without its line end.
     #[error("a value does not end where it should")]
     BadEnd,
-    /// A length that is no number, or negative where nothing may be absent.
+    /// A length that is not a number, or is negative for a type that cannot be null.
     #[error("a length is not a number")]
     BadLength,
-    /// A number, boolean, double or text format that is not one.
+    /// A malformed number, boolean, double or text format.
     #[error("a value does not fit its type")]
     BadValue,
     /// A line beyond 64 KiB.
@@ -34,7 +34,7 @@ pub enum ReplyError {
     /// More bytes or more elements than the limit in one reply.
     #[error("a reply is too large")]
     TooLarge,
-    /// A first byte that begins no type.
+    /// A first byte that is not a known type.
     #[error("unknown type {:?}", char::from(*.0))]
     UnknownType(u8),
 }
@@ -42,7 +42,7 @@ pub enum ReplyError {
 /// How much a server may send in one reply.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct ReplyLimit {
-    /// Aggregates within aggregates.
+    /// The maximum nesting depth of aggregates.
     pub depth: usize,
     /// Values in one reply, at all depths together.
     pub values: usize,
@@ -62,9 +62,9 @@ impl Default for ReplyLimit {
     }
 }
 
-/// Reads the replies of one connection.
+/// Decodes the replies of one connection.
 ///
-/// After an error the connection is beyond repair: close it and drop the decoder.
+/// An error is fatal: close the connection and drop the decoder.
 #[derive(Debug)]
 pub struct ReplyDecoder {
     limit: ReplyLimit,
@@ -88,7 +88,7 @@ enum StringKind {
 #[derive(Clone, Copy, Debug)]
 enum AggregateKind {
     Array,
-    /// Remarks about the value that follows; read and dropped.
+    /// Metadata about the next value, which is read and dropped.
     Attribute,
     Map,
     Push,
@@ -102,11 +102,11 @@ struct Aggregate {
     items: Vec<Frame>,
 }
 
-/// What one step of reading gave.
+/// The result of one decoding step.
 enum Step {
     /// More bytes are needed.
     Starved,
-    /// An aggregate or a string was opened; go on.
+    /// An aggregate or a string has begun.
     Opened,
     /// A whole value.
     Value(Frame),
@@ -126,11 +126,11 @@ impl ReplyDecoder {
         }
     }
 
-    /// Takes the next whole reply off the front of `buffer`; `None` asks for more bytes.
+    /// Removes the next complete reply from `buffer`, or returns `None` if more bytes are needed.
     ///
     /// # Errors
     ///
-    /// Bytes that are no reply or one beyond the limits.
+    /// The reply is malformed or exceeds the limits.
     pub fn decode(&mut self, buffer: &mut BytesMut) -> Result<Option<Frame>, ReplyError> {
         loop {
             let step = match self.string {
@@ -150,8 +150,7 @@ impl ReplyDecoder {
         }
     }
 
-    /// Files `value` into the innermost open aggregate and closes all that are full; returns a
-    /// value that belongs to none.
+    /// Adds `value` to the innermost open aggregate, and closes all that are full. Returns the top-level value once it is complete.
     fn close_full(&mut self, mut value: Option<Frame>) -> Option<Frame> {
         loop {
             let Some(innermost) = self.open.last_mut() else {
@@ -165,7 +164,7 @@ impl ReplyDecoder {
                 return None;
             }
             let full = self.open.pop()?;
-            // An attribute is no element, and the value it talks about is still to come.
+            // An attribute is not an element, and the value that it describes is still to come.
             value = Some(full.close()?);
         }
     }
@@ -301,7 +300,7 @@ impl ReplyDecoder {
 }
 
 impl Aggregate {
-    /// The value its elements make; none for an attribute.
+    /// The completed value, or `None` for an attribute.
     fn close(self) -> Option<Frame> {
         match self.kind {
             AggregateKind::Array => Some(Frame::Array(self.items)),

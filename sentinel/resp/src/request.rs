@@ -1,9 +1,9 @@
-//! What clients send: inline commands and arrays of bulk strings.
+//! Decodes a client's requests: inline commands and arrays of bulk strings.
 //!
-//! Decides where a request ends, and which ones are malformed or too large, in the server's own
-//! words. Input may come in pieces of any size: a byte is looked at once, however it is split.
+//! Malformed and oversized requests are rejected with Redis's error messages. Input may arrive in pieces of any size, and each byte
+//! is examined once.
 //!
-//! Nothing is reserved on the word of the other side: memory grows with the bytes that came.
+//! Memory grows only with the bytes received, so a client cannot reserve it by announcing a large length.
 
 use bytes::{Buf as _, Bytes, BytesMut};
 use thiserror::Error;
@@ -13,42 +13,42 @@ use crate::number;
 
 /// The longest inline command, and the longest line that holds a length, in bytes.
 const LINE_BYTES_MAX: usize = 64 * 1024;
-/// What a decoded word costs beside its bytes: its handle, spare room for handles, and the allocator's smallest block.
+/// The memory of a decoded word in addition to its bytes: its handle, spare room for handles, and the allocator's smallest block.
 const WORD_OVERHEAD_BYTES: usize = 96;
 
-/// About how much memory a decoded request takes, in bytes. Short words take many times what they took on the wire.
+/// The approximate memory of a decoded request, in bytes. Short words take many times their size on the wire.
 #[must_use]
 pub fn footprint(words: &[Bytes]) -> usize {
     let sizes = words
         .iter()
         .map(|word| word.len().saturating_add(WORD_OVERHEAD_BYTES));
-    // The list of its words counts as another one.
+    // The vector of words counts as one more word.
     sizes.fold(WORD_OVERHEAD_BYTES, usize::saturating_add)
 }
 
-/// Why a connection cannot be read any further; the text is the server's.
+/// Why decoding of a client's requests cannot continue. The messages are those of Redis.
 #[derive(Clone, Copy, Debug, Eq, Error, PartialEq)]
 pub enum RequestError {
-    /// The word before the bulk strings does not begin with `$`.
+    /// An element of the array does not begin with `$`.
     #[error("Protocol error: expected '$', got '{}'", char::from(*.0))]
     ExpectedBulk(u8),
-    /// The request line of another protocol (`POST`, `Host:`), as a browser would be led to send.
-    /// The server closes such a connection without a word.
+    /// A line of an HTTP request (`POST`, `Host:`), which a browser can be tricked into sending. Redis closes such a connection
+    /// without a reply.
     #[error("Possible SECURITY ATTACK detected")]
     ForeignProtocol,
-    /// The length of a bulk string is no number, negative or beyond the limit.
+    /// The length of a bulk string is not a number, is negative or exceeds the limit.
     #[error("Protocol error: invalid bulk length")]
     InvalidBulkLength,
-    /// The number of words is no number or beyond the limit.
+    /// The number of words is not a number or exceeds the limit.
     #[error("Protocol error: invalid multibulk length")]
     InvalidMultibulkLength,
-    /// A line with a bulk string's length does not end.
+    /// The line with a bulk string's length is too long.
     #[error("Protocol error: too big bulk count string")]
     TooBigBulkCount,
-    /// An inline command does not end.
+    /// An inline command is too long.
     #[error("Protocol error: too big inline request")]
     TooBigInline,
-    /// A line with the number of words does not end.
+    /// The line with the number of words is too long.
     #[error("Protocol error: too big mbulk count string")]
     TooBigMultibulkCount,
     /// Quotes of an inline command do not match.
@@ -59,7 +59,7 @@ pub enum RequestError {
 /// How much a client may send in one request.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct RequestLimit {
-    /// The most words, the command's name included.
+    /// The maximum number of words, including the command's name.
     pub words: usize,
     /// The longest word in bytes.
     pub word_bytes: usize,
@@ -78,9 +78,9 @@ impl Default for RequestLimit {
     }
 }
 
-/// Reads the requests of one connection.
+/// Decodes the requests of one connection.
 ///
-/// After an error the connection is beyond repair: answer, close, and drop the decoder.
+/// An error is fatal: send the error reply, close the connection and drop the decoder.
 #[derive(Debug)]
 pub struct RequestDecoder {
     limit: RequestLimit,
@@ -113,13 +113,13 @@ impl RequestDecoder {
         }
     }
 
-    /// Whether nothing of the next request was taken or looked at yet.
+    /// Whether the decoder has not yet consumed or examined any byte of the next request.
     #[must_use]
     pub const fn is_between(&self) -> bool {
         matches!(self.stage, Stage::Start) && self.searched == 0
     }
 
-    /// About how much memory it keeps of the next request, in bytes: see [`footprint`].
+    /// The approximate memory held for an incomplete request, in bytes. See [`footprint`].
     #[must_use]
     pub const fn held_bytes(&self) -> usize {
         match &self.stage {
@@ -133,13 +133,13 @@ impl RequestDecoder {
         }
     }
 
-    /// Takes the next whole request off the front of `buffer`: its words, never none.
+    /// Removes the next complete request from `buffer`, and returns its words, of which there is at least one.
     ///
-    /// `None` asks for more bytes. Empty lines and empty arrays are skipped, as the server does.
+    /// Returns `None` if more bytes are needed. Empty lines and empty arrays are skipped, as in Redis.
     ///
     /// # Errors
     ///
-    /// Bytes that are no request or one beyond the limits.
+    /// The request is malformed or exceeds the limits.
     pub fn decode(&mut self, buffer: &mut BytesMut) -> Result<Option<Vec<Bytes>>, RequestError> {
         loop {
             let request = match self.stage {
@@ -184,7 +184,7 @@ impl RequestDecoder {
         Ok(Some(words))
     }
 
-    /// Reads `*<count>`; false asks for more bytes.
+    /// Reads `*<count>`. Returns false if more bytes are needed.
     fn open_array(&mut self, buffer: &mut BytesMut) -> Result<bool, RequestError> {
         let Some(end) = self.read_count(buffer, RequestError::TooBigMultibulkCount)? else {
             return Ok(false);
@@ -192,7 +192,7 @@ impl RequestDecoder {
         let count = buffer.get(1..end).and_then(number::parse);
         buffer.advance(end.saturating_add(2));
         let count = count.ok_or(RequestError::InvalidMultibulkLength)?;
-        // A count of nothing or less is an empty request.
+        // A count of zero or less is an empty request.
         let missing = usize::try_from(count.max(0)).unwrap_or(usize::MAX);
         if missing > self.limit.words {
             return Err(RequestError::InvalidMultibulkLength);
@@ -229,7 +229,7 @@ impl RequestDecoder {
                 }
                 continue;
             };
-            // The two bytes after a word are not looked at, as in the server.
+            // Like Redis, skip the two bytes after a word without checking them.
             if buffer.len() < bytes.saturating_add(2) {
                 return Ok(None);
             }
@@ -244,14 +244,14 @@ impl RequestDecoder {
         }
     }
 
-    /// Reads `$<length>`; false asks for more bytes.
+    /// Reads `$<length>`. Returns false if more bytes are needed.
     fn open_word(&mut self, buffer: &mut BytesMut) -> Result<bool, RequestError> {
         let Some(end) = self.read_count(buffer, RequestError::TooBigBulkCount)? else {
             return Ok(false);
         };
         let length = match buffer.get(..end).unwrap_or_default() {
             [b'$', digits @ ..] => number::parse(digits),
-            // An empty line: what was met is the carriage return that ended it.
+            // The line is empty, so the unexpected byte is its carriage return.
             [] => return Err(RequestError::ExpectedBulk(b'\r')),
             [other, ..] => return Err(RequestError::ExpectedBulk(*other)),
         };
@@ -274,7 +274,7 @@ impl RequestDecoder {
         Ok(true)
     }
 
-    /// Where the line in front ends: in a carriage return and one more byte, which the server assumes
+    /// The position of the carriage return that ends the first line, once another byte follows. Like Redis, this assumes that byte
     /// to be the line feed.
     fn read_count(
         &mut self,
@@ -285,14 +285,14 @@ impl RequestDecoder {
             return Ok(None);
         };
         if buffer.len() < end.saturating_add(2) {
-            // The carriage return is found again at once.
+            // The next search resumes at the carriage return.
             self.searched = end;
             return Ok(None);
         }
         Ok(Some(end))
     }
 
-    /// Where `wanted` stands in `buffer`, going on from where the last search ended.
+    /// The position of `wanted` in `buffer`. The search resumes where the last one ended.
     fn find(
         &mut self,
         wanted: u8,
