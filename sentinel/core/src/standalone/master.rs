@@ -78,6 +78,7 @@ pub(crate) struct Master {
     /// By their ids.
     pub(crate) sentinels: BTreeMap<String, Witness>,
     pub(crate) agreement: Agreement,
+    #[expect(clippy::struct_field_names, reason = "named as in managed mode")]
     pub(crate) master_change: MasterChange<u64>,
 
     pub(crate) ballot: Ballot,

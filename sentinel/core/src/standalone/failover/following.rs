@@ -50,10 +50,8 @@ impl Standalone {
             let Some(server) = master.server_of(id) else {
                 continue;
             };
-            let spared = master
-                .last_promotion
-                .cut()
-                .is_some_and(|cut| cut.old.at == id);
+            let cut = master.last_promotion.cut();
+            let spared = cut.is_some_and(|cut| cut.old.at == id);
             // Who has not said who it is may be the new master, by another address.
             let told = server.info_at.is_some();
             let open = server.reconf == Reconf::None && !server.is_former() && !spared && told;
