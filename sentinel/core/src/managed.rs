@@ -1,5 +1,28 @@
-//! A Duke of a closed group: takes inputs to whom they concern, keeps the outputs in order behind
-//! their barrier, and wakes everything whose time has come. Decides nothing itself.
+//! Duke's engine in managed mode: it monitors one master and its replicas, and elects a leader to replace a master that
+//! has failed. The operator supplies the list of Dukes (the roster) and of data servers (nodes). Nothing is discovered.
+//!
+//! The engine performs no I/O and reads no clock. Its driver passes in events and the time, and polls for outputs, so
+//! the simulator runs the same code as production. Outputs that others rely on, such as a vote or the address of a new
+//! master, are held back until the state behind them has been written.
+//!
+//! This file holds the state, dispatches inputs and computes the next deadline. The decisions are in the submodules,
+//! and in [`crate::group`] where standalone mode shares them. [`Managed::advance`] runs them in order. A failover
+//! passes through:
+//!
+//! - [`liveness`], which detects that the master is down and asks the other Dukes to confirm it;
+//! - [`election`], which elects one Duke as the leader of a new epoch;
+//! - [`failover`], which selects and promotes a replica, and repoints the other servers;
+//! - [`member`], whose hello messages announce the new master to the other Dukes.
+//!
+//! The submodules share these terms:
+//!
+//! | Term | Meaning |
+//! |---|---|
+//! | Generation | The number of times the operator has bootstrapped the group. Masters are ordered by generation, then epoch |
+//! | Election state | The epochs, last vote and master. A Duke that lacks it (`memory` is false) must recover it before voting |
+//! | History, position | A replication ID; the point at which a server's data ends along the group's successive IDs |
+//! | Set aside | Detached from its master during an election, so that it confirms no more writes: see [`crate::info::aside`] |
+//! | Witness | A server that still has every write that it confirmed. Failovers need `witnesses` of them; 0 disables this |
 
 pub(crate) mod address;
 mod command;
@@ -64,18 +87,18 @@ use crate::{
     time::{Time, earliest, millis},
 };
 
-/// What this Duke presents by TLS, and wants presented, as its files say; nothing where it speaks none.
+/// The TLS settings that the driver has loaded, for `DUKE STATUS`. Empty without TLS.
 #[derive(Debug, Default)]
 struct Presented {
-    /// The file of its certificate.
+    /// The path of the certificate file.
     path: String,
-    /// Whether clients have to show one: the value of `tls-auth-clients`.
+    /// The value of `tls-auth-clients`.
     asks: String,
 }
 
-/// A Duke of a closed group: one master, members and nodes told by an operator.
+/// One Duke in managed mode.
 ///
-/// Only this file assigns these fields. The modules below read them, and change them by the verbs of their types.
+/// Only this file assigns these fields. The submodules read them, and change them through the methods of their types.
 #[derive(Debug)]
 pub(crate) struct Managed {
     settings: Settings,
@@ -88,7 +111,7 @@ pub(crate) struct Managed {
     master_change: MasterChange<SocketAddr>,
     ballot: Ballot,
     last_promotion: LastPromotion<SocketAddr>,
-    /// How the present master holds its role.
+    /// Whether the current master still has its role, has stepped down for a switchover, or has lost the role.
     master_role: MasterRole,
     history: History,
     agreement: Agreement,
@@ -97,27 +120,27 @@ pub(crate) struct Managed {
     directory: Directory,
     /// Set in Cluster mode.
     pub(crate) shard: Option<Shard>,
-    /// Connections are made with TLS.
+    /// Whether outgoing connections use TLS.
     encrypts: bool,
     certificate: Presented,
-    /// Nonce of the recovery questions in flight; answers that carry another one are ignored.
+    /// The nonce of this process's `DUKE RECOVER` requests. Replies with another nonce are ignored.
     nonce: u64,
-    /// For monitoring alone: nothing is decided by it.
+    /// Counters for the metrics. No decision depends on them.
     tally: Tally,
     strangers: Strangers,
     links: Links<Owner>,
     rng: ChaCha8Rng,
-    /// A generator of its own, so that a stranger who asks for nonces cannot shift the times of elections.
+    /// A separate generator, so that an unauthenticated client cannot influence election timing by requesting nonces.
     nonces: ChaCha8Rng,
     outbox: Outbox,
     started: Time,
-    /// When something is to be done next, as of the last input.
+    /// The next deadline, as computed by the last [`Managed::advance`].
     due: Option<Time>,
     pub(crate) broken: Broken,
 }
 
 impl Managed {
-    /// A Duke that starts at `now`, with what it kept of an earlier life, if anything.
+    /// Starts a Duke at `now`. `kept` is the content of its state file, if it has one.
     pub(crate) fn new(
         settings: Settings,
         secrets: Secrets,
@@ -179,17 +202,17 @@ impl Managed {
         engine
     }
 
-    /// Takes one thing that happened.
+    /// Handles one input.
     pub(crate) fn handle(&mut self, now: Time, input: Input) {
         self.pass(now);
         let is_idle = self.take(input);
-        // If nothing has changed and nothing is due there is nothing to decide anew.
+        // Skip the decisions if the input changed nothing and no deadline has passed.
         if !is_idle || self.due.is_some_and(|due| now >= due) {
             self.advance();
         }
     }
 
-    /// Takes one thing that happened; true if nothing follows from it.
+    /// Dispatches one input. Returns `true` if it cannot affect any decision.
     fn take(&mut self, input: Input) -> bool {
         match input {
             Input::Client(client, input) => return self.client_input(client, input),
@@ -210,14 +233,14 @@ impl Managed {
             }
             Input::Link(link, LinkInput::Down(error)) => self.link_down(link, error),
             Input::Link(link, LinkInput::Up) => self.link_up(link),
-            // A closed group runs no scripts, looks up no names, reads no files of users. It says its own address
-            // nowhere, and listens to no channels.
+            // Managed mode runs no scripts, resolves no names, reads no ACL file and subscribes to no channel. It takes
+            // its own address from the roster.
             Input::Errand(_) | Input::Link(_, LinkInput::Local(_) | LinkInput::Published(_)) => {}
         }
         false
     }
 
-    /// Takes what a client did; true if it only looked.
+    /// Handles an event of a client connection. Returns `true` if it cannot affect any decision.
     fn client_input(&mut self, client: ClientId, input: ClientInput) -> bool {
         match input {
             ClientInput::Asked(words) => return self.asked(client, &words),
@@ -232,28 +255,28 @@ impl Managed {
                 self.sessions.remove(&client);
                 self.outbox.forget(client);
             }
-            // However long clients say nothing, they may stay: the kernel finds out who is gone. Nor is anybody
-            // told how many commands there were.
+            // Idle clients are never disconnected, because the kernel detects dead peers. Managed mode does not report
+            // a count of commands either.
             ClientInput::Quiet | ClientInput::Served { .. } => {}
         }
         false
     }
 
     fn join(&mut self, client: ClientId, address: SocketAddr, audience: Audience) {
-        // As with servers, a client that came before a password was asked for may stay.
+        // As in Redis, a client that connected before a password was required stays authenticated.
         let is_admitted = !self.passwords.are_asked_of_clients();
         let session = Session::new(client, address, audience, is_admitted);
         self.sessions.insert(client, session);
         self.trust(client);
     }
 
-    /// Lets time pass.
+    /// Advances the time, and runs everything that is due.
     pub(crate) fn tick(&mut self, now: Time) {
         self.pass(now);
         self.advance();
     }
 
-    /// The next thing to do, if it may be done yet.
+    /// Returns the next output that does not have to wait for the disk.
     pub(crate) fn poll(&mut self) -> Option<Output> {
         self.outbox.next()
     }
@@ -271,7 +294,7 @@ impl Managed {
         self.due
     }
 
-    /// Computes the deadline from all parts.
+    /// The earliest deadline of all timers.
     fn next_due(&self) -> Option<Time> {
         let patience = self.patience();
         let nodes = self
@@ -288,7 +311,7 @@ impl Managed {
             self.candidacy_deadline(),
             self.master_change.deadline(),
             self.handover_expiry(),
-            // A cut that is overdue waits for the old master to answer, not for a time.
+            // An overdue disconnect of the old master's clients waits for that server's reply, not for a timer.
             self.last_promotion
                 .cut()
                 .map(|cut| cut.until)
@@ -304,7 +327,7 @@ impl Managed {
         if lapse.late.is_zero() {
             return;
         }
-        // With a short down-after, a shorter delay of our own is enough to look like silence.
+        // With a short `down-after-milliseconds`, even a brief stall of this process could look like a peer's silence.
         let tenth = self.master_settings().down_after.checked_div(10);
         if lapse.late > STALL.min(tenth.unwrap_or(STALL)) {
             for link in links(&mut self.nodes, &mut self.peers) {
@@ -318,12 +341,12 @@ impl Managed {
             );
             self.tally.count_stall();
             self.ballot.forgive(now, lapse);
-            // An order that waited for the disk meanwhile may no longer be right when it leaves.
+            // A `REPLICAOF` that was queued behind a disk write during the stall may be outdated by now.
             self.withdraw_pointing();
         }
     }
 
-    /// Does everything whose time has come, in the order in which facts become decisions.
+    /// Runs every step that is due. Observations come before the decisions that depend on them.
     fn advance(&mut self) {
         let encrypts = self.encrypts_links();
         if std::mem::replace(&mut self.encrypts, encrypts) != encrypts {
@@ -339,18 +362,18 @@ impl Managed {
         self.fail_over();
         self.repoint();
         self.cut_again();
-        // Behind everything that asks nodes for reasons of its own: of two questions at one moment only the
-        // second one's answer would count.
+        // This follows every step that sends `INFO` for its own reasons: of two simultaneous requests, only the second
+        // one's reply would count.
         self.refresh_info();
         self.send_hellos();
         self.publish_directory();
         self.due = self.next_due();
     }
 
-    // --- what the parts share ---
+    // --- shared by the submodules ---
 
-    /// Lets the succession decide by what the group looks like now, and carries out what comes of it; false if there is
-    /// nothing to do.
+    /// Applies `act` to the master change with the current view of the group, and executes the resulting steps. Returns
+    /// `false` if there were none.
     fn decide(
         &mut self,
         act: impl FnOnce(&mut MasterChange<SocketAddr>, Time, &GroupView<'_, SocketAddr>),
@@ -374,57 +397,60 @@ impl Managed {
         self.nodes.get(&self.durable.master?)
     }
 
-    /// The settings in force: those of the file, or what was set since.
+    /// The active settings: those from `SENTINEL SET` if there are any, otherwise those from the configuration file.
     #[must_use]
     pub(crate) fn master_settings(&self) -> MasterSettings {
         self.durable.settings.unwrap_or(self.settings.master)
     }
 
-    /// Wants something done, once everything remembered until now is durable.
+    /// Queues an output that leaves only when all state persisted so far is durable.
     pub(crate) fn emit(&mut self, output: Output) {
         self.outbox.hold(output);
     }
 
-    /// Wants something said that promises nothing.
+    /// Queues an output that need not wait for the disk. It still follows earlier outputs on its connection.
     pub(crate) fn tell(&mut self, output: Output) {
         self.outbox.free(output);
     }
 
-    /// Wants something done before anything that waits, also on the same connection.
+    /// Queues an output ahead of everything that waits for the disk, even on the same connection.
     pub(crate) fn overtake(&mut self, output: Output) {
         self.outbox.overtake(output);
     }
 
-    /// Makes a changed state durable before anything emitted from now on leaves; says under which number.
+    /// Writes the changed state. Outputs emitted from now on wait for this write. Returns its sequence number.
     pub(crate) fn persist(&mut self, unsaved: Unsaved) -> u64 {
         unsaved.settle();
         let state = self.state_with_history();
         self.outbox.persist(state)
     }
 
-    /// Writes the history down. No order waits for that, so that a Duke whose disk fails goes on steering.
+    /// Writes the replication history in the background. No output waits for this write, so a Duke with a failing disk
+    /// can still repoint replicas.
     fn persist_history(&mut self) {
         let state = self.state_with_history();
         self.outbox.persist_in_background(state);
     }
 
-    /// The text to write. The history goes with every write, so that the one on disk is always that of the master on disk.
+    /// Serialises the state. Every write includes the history, so that the stored history always belongs to the stored
+    /// master.
     fn state_with_history(&mut self) -> String {
         let history = self.history.record();
         self.durable.note(|state| state.record_history(history));
         self.durable.print(&self.settings.group)
     }
 
-    /// Whether this Duke must keep its state through a power loss, instead of recovering it as a new member.
+    /// Whether the state must survive a power loss, because this Duke could not safely recover it as a new member.
     ///
-    /// Recovery takes a majority of other Dukes, and so a group of three. Confirmed writes must survive the loss of all machines,
-    /// after which only the state files show which server was master and which ones had caught up.
+    /// Recovery needs a majority among the other Dukes, and therefore at least three members. With witnesses, confirmed
+    /// writes must survive the loss of all machines. Only the state files then show which server was master and which
+    /// ones had caught up.
     pub(crate) fn needs_sync(&self) -> bool {
         let can_recover = self.durable.memory && self.durable.roster.members().len() >= 3;
         !can_recover || self.master_settings().witnesses > 0
     }
 
-    /// Whether everything up to this number is durable.
+    /// Whether all writes of the state up to this sequence number have completed.
     pub(crate) fn is_durable(&self, sequence: u64) -> bool {
         self.outbox.is_durable(sequence)
     }

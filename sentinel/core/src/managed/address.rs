@@ -1,4 +1,7 @@
-//! The addresses of data nodes as clients receive them.
+//! The addresses of data servers in the form that clients receive in Sentinel replies and events.
+//!
+//! Internally, a server is identified by its IP address and plaintext port. Clients may need a DNS name or an external
+//! address instead, so these types hold the host as text. Duke never resolves them or connects to them.
 
 use std::{
     fmt,
@@ -62,7 +65,7 @@ pub(crate) struct Endpoint {
 }
 
 impl Endpoint {
-    /// Stands for a node without an address, where the format requires one.
+    /// A placeholder, for formats that require an address when the server has none.
     pub(crate) fn unspecified() -> Self {
         SocketAddr::from(([0, 0, 0, 0], 0)).into()
     }

@@ -1,7 +1,11 @@
-//! The commands a Duke takes: the names, who may use them, and the short ones themselves.
+//! Dispatches client commands, checks that the client is authenticated, and implements the short commands. The
+//! submodules implement `SENTINEL` and `DUKE`.
 //!
-//! Error texts, reply shapes and the order of fields are Sentinel's, because clients and tools
-//! depend on them.
+//! This module also decides when a reply may be sent. A reply that acknowledges a change or grants a vote waits until
+//! the state is durable, and so does one that names a master not yet on disk. Other replies do not wait, so that a slow
+//! disk does not make this Duke look dead.
+//!
+//! Error texts, reply shapes and field order match Redis Sentinel, because clients and tools depend on them.
 
 mod duke;
 mod order;
@@ -28,9 +32,9 @@ use crate::{
     words::{Words, introduces, no_permission, ping, unknown, unknown_sub, wrong_arity},
 };
 
-/// What clients are told who have yet to log in.
+/// The reply to clients that must authenticate first.
 const NOT_LOGGED_IN: &str = "NOAUTH Authentication required.";
-/// Every command there is, for COMMAND.
+/// All supported commands, for `COMMAND`.
 const COMMANDS: &[&str] = &[
     "auth",
     "client",
@@ -49,8 +53,8 @@ const COMMANDS: &[&str] = &[
     "unsubscribe",
 ];
 
-/// Whether a command changes nothing that must be remembered, and its answer promises nothing: it
-/// need not wait for the disk.
+/// Whether a command leaves the durable state unchanged and commits this Duke to nothing, so that its reply need not
+/// wait for the disk.
 fn only_looks(words: Words<'_>) -> bool {
     words.is_among(0, &["auth", "client", "command", "info", "ping", "role"])
         || is_report(words)
@@ -59,22 +63,22 @@ fn only_looks(words: Words<'_>) -> bool {
         || (words.is(0, "sentinel") && sentinel::only_looks(words))
 }
 
-/// Whether it is the operator's question for everything there is to know.
+/// Whether the command is `DUKE STATUS`.
 fn is_report(words: Words<'_>) -> bool {
     words.is(0, "duke") && words.is(1, "status")
 }
 
-/// Whether it is an agent's question for the master, and for who else there is.
+/// Whether the command is `DUKE GROUP`.
 fn asks_for_group(words: Words<'_>) -> bool {
     words.is(0, "duke") && words.is(1, "group")
 }
 
-/// Whether whoever asks this says by it what it thinks of the master.
+/// Whether the command is `SENTINEL is-master-down-by-addr`, which also reveals the sender's own view of the master.
 fn tells_opinion(words: Words<'_>) -> bool {
     words.is(0, "sentinel") && sentinel::asks_opinion(words)
 }
 
-/// Whether the answer to a command tells clients where to write, or the operator or an agent, who lead them there.
+/// Whether the reply names the master, either to a client or to the operator or an agent, which route clients to it.
 fn names_master(words: Words<'_>) -> bool {
     is_report(words)
         || asks_for_group(words)
@@ -82,7 +86,7 @@ fn names_master(words: Words<'_>) -> bool {
 }
 
 impl Managed {
-    /// A client sent a command; says whether everything is as it was before.
+    /// Handles a client's command. Returns `true` if it cannot affect any decision.
     pub(crate) fn asked(&mut self, client: ClientId, words: &[Bytes]) -> bool {
         if !self.sessions.contains_key(&client) || words.is_empty() {
             return true;
@@ -94,7 +98,7 @@ impl Managed {
             only_looks(words) && (!is_early || (is_report(words) && self.outbox.is_failing()));
         let promises = !looks && self.promises(words);
         for reply in self.answers(client, words) {
-            // A refusal promises nothing either.
+            // An error commits this Duke to nothing, so it need not wait either.
             if !promises || matches!(reply, Frame::Error(_)) {
                 self.tell(Output::Answer { client, reply });
             } else if is_early {
@@ -107,18 +111,18 @@ impl Managed {
         looks && !tells_opinion(words)
     }
 
-    /// Whether the answer to a command that changes something must wait for the disk.
+    /// Whether the reply to a command that is not read-only must wait for the disk.
     ///
-    /// The answer to a hello need not, nor a vote that is refused because the disk fails. An answer that waits holds back all
-    /// later ones on its connection, and the other Duke would take that for silence.
+    /// The reply to a hello need not wait, nor a vote that is refused because the disk is failing. A waiting reply
+    /// delays all later ones on its connection, and the other Duke would mistake that for silence.
     fn promises(&self, words: Words<'_>) -> bool {
         let votes = tells_opinion(words) && self.is_writing();
         let is_hello = words.is(0, "publish");
         votes || !(tells_opinion(words) || is_hello)
     }
 
-    /// Whether a command asks for a master that is not on disk yet. A client would write there, and if this Duke then forgot
-    /// it in a crash, nobody would know that it was master.
+    /// Whether a command asks for the master before that master is on disk. A client would write to it, and if this
+    /// Duke then crashed, there might be no record that the server was ever master.
     fn tells_too_early(&self, words: Words<'_>) -> bool {
         names_master(words) && !self.is_durable(self.last_promotion.saved())
     }
@@ -138,7 +142,7 @@ impl Managed {
         subscriptions.change(name, names, room)
     }
 
-    /// Everything there is to say to one command.
+    /// Executes one command and returns its replies. The subscription commands have one per channel.
     fn answers(&mut self, client: ClientId, words: Words<'_>) -> Vec<Frame> {
         let refusal = self.refuse_plain(client, words);
         if let Some(refusal) = refusal.or_else(|| self.refuse_stranger(client, words)) {
@@ -163,9 +167,9 @@ impl Managed {
         vec![self.answer(client, &name, words)]
     }
 
-    /// What somebody is answered who has to log in first, and does something else.
+    /// The error for a client that must authenticate first and sends another command.
     fn refuse_stranger(&self, client: ClientId, words: Words<'_>) -> Option<Frame> {
-        // HELLO may log in, and sees to it itself.
+        // `HELLO` can carry credentials, and does its own check.
         let logs_in = words.is_among(0, &["auth", "hello", "quit"]) || introduces(words);
         let is_refused = !logs_in && self.must_log_in(client);
         is_refused.then(|| Frame::error(NOT_LOGGED_IN))
@@ -201,7 +205,7 @@ impl Managed {
         }
     }
 
-    /// The master's names, if there is a master to speak of.
+    /// The master's name and aliases. Empty while no master is known.
     pub(crate) fn known_names(&self) -> Vec<String> {
         let names = self
             .settings
@@ -263,7 +267,7 @@ impl Managed {
         if self.right(client) < Right::Peer {
             return no_permission("publish");
         }
-        // Whoever proved to be one Duke speaks for no other.
+        // An authenticated Duke may only send hellos under its own ID.
         let speaker = self.session(client).peer.as_ref();
         let hello = Hello::read(words.text(2));
         if let Some(hello) = hello.filter(|hello| speaker == Some(&hello.said.id)) {

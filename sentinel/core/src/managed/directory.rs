@@ -1,8 +1,9 @@
-//! Where the master is, as clients are told all the time: handed to the shell, which then answers by
-//! itself.
+//! A cached reply to `SENTINEL get-master-addr-by-name`, which lets the driver answer the most frequent request without
+//! calling the engine.
 //!
-//! Decides what stands in the directory and who is trusted to be answered from it. A master that is not
-//! on disk yet does not stand there: who is told of it writes there.
+//! This module keeps that cache, the directory, up to date, and decides which clients may be answered from it. The
+//! directory is empty while a new master is not yet on disk. Clients would write to that master, and a crash could
+//! erase the record of it.
 
 use std::{net::SocketAddr, time::Duration};
 
@@ -13,28 +14,28 @@ use crate::{
     time::Time,
 };
 
-/// How long a master that is agreed to be down is still named, while another one is chosen.
+/// How long clients still receive the master's address after the Dukes have agreed that it is down.
 const MASTER_CHANGE_WAIT: Duration = Duration::from_secs(1);
 
-/// What the driver was last told to answer by itself.
+/// The directory entry that the driver received last.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(super) enum Directory {
-    /// Nothing: the engine answers.
+    /// No entry: the engine answers each request.
     #[default]
     Empty,
-    /// The master, or that there is none.
+    /// The master's address, or a null reply.
     Master(Option<SocketAddr>),
     /// A master that has a hostname.
     Named(Endpoint),
 }
 
 impl Directory {
-    /// Takes a new entry; returns whether that is a change.
+    /// Replaces the entry, and returns whether it changed.
     fn update(&mut self, entry: Self) -> bool {
         std::mem::replace(self, entry) != *self
     }
 
-    /// What the driver is told for one name of the master.
+    /// The output that passes this entry to the driver, for one name of the master.
     fn listing(&self, name: &str) -> Output {
         Output::Directory {
             name: name.to_owned(),
@@ -48,24 +49,22 @@ impl Directory {
 }
 
 impl Managed {
-    /// The master that clients are told of; nobody once the group has been without one for longer than a failover
-    /// takes.
+    /// The master to announce to clients. `None` once it has been down for longer than a failover normally takes.
     ///
-    /// Until then they hear the old address, as from stock, and as they did while the master was not yet known to be
-    /// down. Who hears of nobody asks again without pause, and there are libraries that end for good when the news of
-    /// the new master arrives in the middle of that.
+    /// Until then clients receive the old address, as they would from Redis Sentinel. Clients that get a null reply
+    /// retry in a tight loop, and some libraries fail permanently if `+switch-master` arrives during that loop.
     pub(crate) fn usable_master(&self) -> Option<SocketAddr> {
         let is_vacant = self.vacant_from().is_some_and(|from| from <= self.now);
         self.durable.master.filter(|_| !is_vacant)
     }
 
-    /// When clients hear of nobody, if nobody takes the master's place before.
+    /// When clients start to receive a null reply, unless the master is replaced or returns first.
     pub(crate) fn vacant_from(&self) -> Option<Time> {
         let agreed = self.agreement.since()?;
         Some(agreed.after(MASTER_CHANGE_WAIT))
     }
 
-    /// Brings the one entry up to date.
+    /// Sends the entry to the driver if it has changed.
     pub(crate) fn publish_directory(&mut self) {
         let entry = if self.is_durable(self.last_promotion.saved()) {
             let master = self.usable_master();
@@ -84,7 +83,8 @@ impl Managed {
         }
     }
 
-    /// Has the shell answer a client's questions, if it is owed nothing and may not only listen.
+    /// Lets the driver answer a client from the directory, unless the client is in subscriber mode, may not use the
+    /// directory, or has a reply waiting for the disk.
     pub(crate) fn trust(&mut self, client: ClientId) {
         let Some(session) = self.sessions.get(&client) else {
             return;

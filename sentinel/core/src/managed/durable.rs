@@ -1,7 +1,11 @@
-//! What a Duke must not forget when it crashes, and its text: sentinel.conf's own state directives,
-//! and lines beginning with `duke` for what stock Sentinel does not have.
+//! The state that must survive a crash of Duke, and the format of the state file.
 //!
-//! Pure text in and out. A text that does not parse is an error, never a Duke without memory.
+//! It includes the epochs, the last vote, the master and the roster. A Duke that forgot its vote could vote twice in
+//! one epoch, and so elect two leaders. A file that does not parse is therefore an error, and is never treated as
+//! empty.
+//!
+//! The format uses the state directives of `sentinel.conf`, and lines that start with `duke` for what Redis Sentinel
+//! lacks. This module only converts between text and values, and performs no I/O.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -22,40 +26,41 @@ use crate::{
     },
 };
 
-/// The longest path that is remembered.
+/// The longest path that is stored, in bytes.
 const PATH_MAX: usize = 255;
 
-/// What must survive a crash.
+/// The state that must survive a crash.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Durable {
-    /// This Duke's name, 40 hexadecimal digits.
+    /// This Duke's ID, 40 hexadecimal digits.
     pub id: String,
-    /// Whether it knows its group's past and may vote.
+    /// Whether this Duke has its election state, from a bootstrap or a recovery. It cannot vote without it.
     pub memory: bool,
-    /// How often the group was seeded.
+    /// The number of times the operator has bootstrapped the group.
     pub generation: u64,
-    /// The highest epoch it has heard of.
+    /// The highest epoch that this Duke has accepted.
     pub current_epoch: u64,
     /// The epoch in which the master was chosen.
     pub config_epoch: u64,
-    /// The last epoch it voted in.
+    /// The last epoch in which this Duke voted, or may have voted before it recovered its state.
     pub leader_epoch: u64,
-    /// For whom.
+    /// The ID of the Duke that received that vote. Empty if unknown.
     pub leader: String,
     /// The master.
     pub master: Option<SocketAddr>,
-    /// The run id of the master's process; empty if it has not been seen as master yet. Another one at
-    /// its address has lost data, also if it came while this Duke did not run.
+    /// The run ID of the master's process. Empty until that process has been seen as master. A different run ID at the
+    /// master's address reveals a restart, even one that happened while this Duke was not running.
     pub process: String,
-    /// The path of the file that this process was started with; empty if that is not known. It tells the master that is back
-    /// from another server that has come to its address.
+    /// The path of that process's configuration file. Empty if unknown. It distinguishes the restarted master from
+    /// another server that has taken over its address.
     pub config_file: String,
-    /// The data nodes' processes, by address and run id, that were seen with all that their master had written before they
-    /// started. Any other one may lack writes that a former process of it confirmed. Kept where clients rely on confirmations.
+    /// The server processes, by address and run ID, that were seen with everything that their master had written before
+    /// they started. Any other process may lack writes that it confirmed before a restart. Recorded only in groups with
+    /// witnesses.
     pub caught_up: BTreeSet<(SocketAddr, String)>,
-    /// What was known of the history of the data when this was written.
+    /// The replication history as known at the time of this write.
     pub history: Option<Record>,
-    /// Who belongs to the group.
+    /// The group's Dukes and data servers.
     pub roster: Roster,
     /// Settings changed at run time.
     pub settings: Option<MasterSettings>,
@@ -63,7 +68,7 @@ pub struct Durable {
     pub external: BTreeMap<SocketAddr, ExternalAddress>,
 }
 
-/// A state that cannot be used.
+/// A state file that cannot be parsed.
 #[derive(Clone, Debug, Eq, Error, PartialEq)]
 #[error(
     "line {line} of the state cannot be read: '{text}': if the file is damaged, delete it; this Duke then \
@@ -119,10 +124,10 @@ impl Durable {
         lines.join("\n")
     }
 
-    /// Reads what [`Durable::print`] wrote.
+    /// Parses the output of [`Durable::print`].
     ///
     /// # Errors
-    /// The first line that is not of that form.
+    /// The first invalid line, or a missing `sentinel myid`.
     pub fn read(text: &str) -> Result<Self, DurableError> {
         let mut durable = Self::default();
         let mut size = None;
@@ -156,8 +161,9 @@ impl Durable {
         Ok(durable)
     }
 
-    /// The first release stored the group's size and an unversioned list of Dukes, which becomes version 1. A list so incomplete
-    /// that it would lower the majority gets no version: this Duke then does not vote until it is sent a new one.
+    /// The first release stored the group's size and an unversioned list of Dukes, which becomes version 1. A list so
+    /// incomplete that it would lower the majority gets no version. This Duke then does not vote until it receives a
+    /// new list.
     fn upgrade_roster(&mut self, size: usize) {
         let (members, quorum) = (self.roster.members().clone(), self.roster.quorum());
         if self.memory && !members.is_empty() && self.roster.majority() > size / 2 {
@@ -165,34 +171,34 @@ impl Durable {
         }
     }
 
-    /// Generation and epoch of the master: the order in which masters follow each other.
+    /// The master's generation and epoch. A greater pair identifies a newer master.
     pub(crate) fn configured(&self) -> (u64, u64) {
         (self.generation, self.config_epoch)
     }
 
-    /// Gives a new Duke its name, made of these random bits.
+    /// Sets a new Duke's ID from these random bits.
     pub(crate) fn name(&mut self, high: u128, low: u32) {
         self.id = format!("{high:032x}{low:08x}");
     }
 
-    /// This epoch was heard of.
+    /// Raises the current epoch to at least `epoch`.
     pub(crate) fn raise_epoch(&mut self, epoch: u64) {
         self.current_epoch = self.current_epoch.max(epoch);
     }
 
-    /// Votes for a candidate, which may be this Duke.
+    /// Records a vote for a candidate, which may be this Duke.
     pub(crate) fn vote(&mut self, epoch: u64, candidate: &str) {
         (self.current_epoch, self.leader_epoch) = (epoch, epoch);
         candidate.clone_into(&mut self.leader);
     }
 
-    /// The next master is of this generation and epoch.
+    /// Sets the generation and epoch of the next master.
     pub(crate) fn configure(&mut self, configured: (u64, u64)) {
         (self.generation, self.config_epoch) = configured;
     }
 
-    /// Takes the group's past from a majority of the others. Whom an earlier life of this Duke voted for is not known, so
-    /// it votes in no epoch up to this one.
+    /// Adopts the election state recovered from other Dukes. Any votes that this Duke cast before losing its state are
+    /// unknown, so it will not vote in `epoch` or an earlier one.
     pub(crate) fn recover(
         &mut self,
         configured: (u64, u64),
@@ -206,7 +212,8 @@ impl Durable {
         self.vote(epoch, "");
     }
 
-    /// Begins a generation at the operator's word. Without memory it votes in no epoch up to this one, as after a recovery.
+    /// Starts a generation for `DUKE SEED`. As after a recovery, a Duke that had no election state will not vote in
+    /// `epoch` or an earlier one.
     pub(crate) fn seed(&mut self, (generation, epoch): (u64, u64), members: Members, quorum: u32) {
         self.configure((generation, epoch));
         self.raise_epoch(epoch);
@@ -217,31 +224,32 @@ impl Durable {
         self.roster.begin(generation, members, quorum);
     }
 
-    /// The master is the process `run_id` at this address, started with this file. Either may be empty: not known.
+    /// Records the master's address, run ID and configuration file. The last two are empty if unknown.
     pub(crate) fn record_master(&mut self, address: SocketAddr, run_id: &str, file: &str) {
         self.master = Some(address);
         process_name(run_id).clone_into(&mut self.process);
         file_name(file).clone_into(&mut self.config_file);
     }
 
-    /// Whether [`Durable::record_master`] would learn something about the master's process from these.
+    /// Whether `run_id` is valid, and it or `file` differs from what is recorded for the master.
     pub(crate) fn is_other_process(&self, run_id: &str, file: &str) -> bool {
         let (process, file) = (process_name(run_id), file_name(file));
         !process.is_empty() && (self.process != process || self.config_file != file)
     }
 
-    /// Whether this process at this address is on record as having caught up.
+    /// Whether this process is recorded as having caught up.
     pub(crate) fn has_caught_up(&self, node: SocketAddr, run_id: &str) -> bool {
         let mut known = self.caught_up.iter();
         known.any(|(at, id)| *at == node && id == run_id)
     }
 
-    /// Whether [`Durable::record_caught_up`] would learn something from these.
+    /// Whether `run_id` is valid and not yet recorded as having caught up.
     pub(crate) fn is_newly_caught_up(&self, node: SocketAddr, run_id: &str) -> bool {
         is_id(run_id) && !self.has_caught_up(node, run_id)
     }
 
-    /// This process has caught up. Former ones at its address are forgotten, and those of nodes that have left the group.
+    /// Records that a process has caught up. Drops earlier processes at its address, and those of servers that have
+    /// left the group.
     pub(crate) fn record_caught_up(&mut self, node: SocketAddr, run_id: &str) {
         let nodes = self.roster.nodes();
         self.caught_up
@@ -249,12 +257,12 @@ impl Durable {
         self.caught_up.insert((node, run_id.to_owned()));
     }
 
-    /// This is known of the history now.
+    /// Replaces the stored replication history.
     pub(crate) fn record_history(&mut self, history: Option<Record>) {
         self.history = history;
     }
 
-    /// These settings replace those of the configuration file.
+    /// Stores settings that take precedence over the configuration file.
     pub(crate) fn override_settings(&mut self, settings: MasterSettings) {
         self.settings = Some(settings);
     }
@@ -297,12 +305,12 @@ impl Durable {
     }
 }
 
-/// A run id as the state can hold it: nothing, if the server says something else in its place.
+/// The run ID if it can be stored as one word, otherwise the empty string.
 fn process_name(run_id: &str) -> &str {
     if is_id(run_id) { run_id } else { "" }
 }
 
-/// A path as the state can hold it.
+/// The path if it can be stored as one word, otherwise the empty string.
 fn file_name(path: &str) -> &str {
     let is_word = path.len() <= PATH_MAX && path.bytes().all(|b| b.is_ascii_graphic());
     if is_word { path } else { "" }

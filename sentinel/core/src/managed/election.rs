@@ -1,8 +1,14 @@
-//! Elections in a closed group: who takes part, how quick they are, and what is written down and said of them.
+//! Elects the Duke that leads a failover or switchover: when this Duke stands as a candidate, and when it grants its
+//! vote. [`Leadership`] holds the rules shared with standalone mode. This module adds the conditions and timeouts of
+//! managed mode.
 //!
-//! A Duke without memory, or whose disk takes nothing, neither stands nor votes. Whoever asks must belong to the group,
-//! and hold the same list of Dukes ([`crate::group::roster`]). A candidate gets no vote for a replica that the voter has seen
-//! fall far behind, while better data is waited for.
+//! An epoch has at most one leader. Each Duke votes once per epoch, a vote counts only after it has been persisted, and
+//! a candidate needs a majority of the roster, or the quorum if that is higher. A Duke that has no election state, or
+//! cannot write its state file, could vote twice, so it neither stands nor votes. A candidate must be a member and hold
+//! the same [roster](crate::group::roster) as the voter.
+//!
+//! In a failover, the candidate also names the server that it would promote. A voter refuses if it knows that this
+//! server is far behind and better data may still become available.
 
 use std::{net::SocketAddr, time::Duration};
 
@@ -20,7 +26,7 @@ use crate::{
 
 /// How long a candidate waits for votes in the first election.
 const ELECTION_PATIENCE: Duration = Duration::from_millis(500);
-/// How long an election that has set replicas aside is given to come to its end.
+/// How long an election that has set replicas aside may take before it counts as abandoned.
 pub(super) const UNFINISHED: Duration = Duration::from_secs(1);
 
 impl Managed {
@@ -33,7 +39,7 @@ impl Managed {
                 coordination: ELECTION_PATIENCE,
                 election_max: Duration::MAX,
                 selection_max: self.master_settings().down_after,
-                // Longer than a leader may take from its candidacy to its order.
+                // Longer than a leader may take from its candidacy to sending the promotion.
                 voter: Duration::from_secs(1),
                 voter_jitter_ms: 200,
                 retry_max_ms: 950,
@@ -51,27 +57,27 @@ impl Managed {
         due.filter(|_| self.cause().is_some() && !self.master_change.is_on())
     }
 
-    /// Whether a failed master is replaced only on request. An interrupted switchover was requested, and a sole node that
-    /// restarted only gets its own role back.
+    /// Whether a failed master is replaced only on request. Two cases need no request: an interrupted switchover was
+    /// already requested, and a sole server that restarted only gets its own role back.
     pub(super) fn awaits_request(&self) -> bool {
         !self.settings.automatic_failover
             && self.master_role.made_way().is_none()
             && self.nodes.len() > 1
     }
 
-    /// Why there has to be an election, if there has.
+    /// Why an election is needed now, if one is.
     fn cause(&self) -> Option<Cause> {
         if self.agreement.is_reached() {
             let waits = self.awaits_request() || self.last_copy.delays_election();
             return (!waits).then_some(Cause::Outage);
         }
-        // Where nobody has to confirm writes replicas are simply told to follow the master again.
+        // Without witnesses, replicas that were set aside are simply repointed at the master, which needs no election.
         let confirms = self.master_settings().witnesses > 0;
         let is_long = |since| self.now.since(since) >= UNFINISHED;
         (confirms && self.forsaken().is_some_and(is_long)).then_some(Cause::Unfinished)
     }
 
-    /// Stands for election when there has to be one and it is this Duke's turn.
+    /// Stands for election if one is needed and it is this Duke's turn.
     pub(crate) fn elect(&mut self) {
         let cause = self.cause();
         let is_able =
@@ -94,24 +100,24 @@ impl Managed {
         }
     }
 
-    /// Whether another Duke that was voted for just now is given its time.
+    /// Whether this Duke recently voted for another one, and is giving it time to finish.
     pub(crate) fn waits_for_another(&self) -> bool {
         self.ballot.waits_for_another(self.now)
     }
 
-    /// Whether its list of Dukes lets this one stand for election.
+    /// Whether this Duke's roster is committed, is of the current generation, and includes this Duke.
     pub(crate) fn may_stand(&self) -> bool {
         let (id, generation) = (&self.durable.id, self.durable.generation);
         self.durable.roster.may_stand(id, generation) || self.broken.is(Mutant::IgnoreRosters)
     }
 
-    /// Whether what this Duke promises can be written down. Whose disk takes nothing neither stands nor votes: it
-    /// would only keep the others waiting.
+    /// Whether the state file is writable. A Duke that cannot persist votes stays out of elections, because it would
+    /// only keep the others waiting.
     pub(crate) fn is_writing(&self) -> bool {
         !self.outbox.is_failing() || self.broken.is(Mutant::RelyOnFailingDisk)
     }
 
-    /// The newest state could not be written: an election that waits for that is given up.
+    /// Handles a failed write of the state file. Abandons a candidacy whose own vote is not yet durable.
     pub(crate) fn persist_failed(&mut self) {
         if self.outbox.fail() {
             tracing::warn!(
@@ -127,7 +133,7 @@ impl Managed {
         }
     }
 
-    /// Begins an election in a new epoch. The others are asked while the own vote is written.
+    /// Starts an election in a new epoch. The vote requests are sent while this Duke's own vote is being written.
     pub(crate) fn stand(&mut self, cause: Cause) {
         let highest = self.highest_epoch();
         let epoch = self.leadership().next_epoch(highest);
@@ -150,7 +156,7 @@ impl Managed {
         self.leadership().stand(cause, epoch, own);
     }
 
-    /// The highest epoch that this Duke was told of, or sees in use.
+    /// The highest epoch that this Duke has accepted, or that shows on a server that another leader has set aside.
     fn highest_epoch(&self) -> u64 {
         let current = self.durable.current_epoch;
         let marks = self.nodes.values().filter_map(|node| node.info.role.mark());
@@ -158,7 +164,7 @@ impl Managed {
         seen.fold(current, u64::max)
     }
 
-    /// Whoever elects the leader of a succession, as far as is known now.
+    /// The current voters, and the number of votes that a leader needs.
     pub(crate) fn electorate(&self) -> Electorate<'_> {
         let quorum = usize::try_from(self.durable.roster.quorum()).unwrap_or(usize::MAX);
         let needed = if self.broken.is(Mutant::LeadWithoutMajority) {
@@ -179,14 +185,14 @@ impl Managed {
         }
     }
 
-    /// Gives up what has changed nothing yet.
+    /// Abandons this Duke's master change, unless it has already demoted or promoted a server.
     pub(crate) fn yield_to_another(&mut self) {
         self.master_change.yield_to_another();
         self.carry_out();
     }
 
-    /// Gives or refuses the vote in `epoch` that `candidate` asks for, who holds `theirs` and would promote `nominee`; answers
-    /// whom this Duke voted for last, and when.
+    /// Handles a vote request for `epoch` from `candidate`, which holds the roster `theirs` and would promote
+    /// `nominee`. Returns the recipient and epoch of this Duke's latest vote, whether or not this request was granted.
     pub(crate) fn vote(
         &mut self,
         epoch: u64,

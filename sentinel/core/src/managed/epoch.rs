@@ -1,4 +1,8 @@
-//! Takes the epochs and generations that other members tell of, as far as [`Horizon`] believes them.
+//! Rejects implausibly high epochs and generations from other Dukes.
+//!
+//! Both numbers only grow, so accepting one near the maximum would leave no room for another election or bootstrap. A
+//! single Duke can therefore advance them by at most [`STEP`]. A larger jump needs recent hellos from a majority.
+//! [`Horizon`] implements that rule.
 
 use crate::{
     group::ballot::epoch::Horizon,
@@ -6,18 +10,18 @@ use crate::{
     mutation::Mutant,
 };
 
-/// How far ahead of ours an epoch or generation may be that one Duke alone tells of.
+/// The largest jump in epoch or generation that is accepted from a single Duke.
 pub(super) const STEP: u64 = 1 << 20;
 
 impl Managed {
-    /// Whether an epoch that one Duke tells of can be true.
+    /// Whether an epoch reported by another Duke is plausible.
     pub(crate) fn is_reasonable(&self, epoch: u64) -> bool {
         self.is_in_reach(epoch, self.durable.current_epoch, |hello| {
             hello.said.current_epoch
         })
     }
 
-    /// Whether a hello's epochs and generation can be true.
+    /// Whether a hello's epochs and generation are plausible.
     pub(crate) fn is_believable(&self, hello: &Hello) -> bool {
         let known = self.durable.generation;
         self.is_reasonable(hello.said.current_epoch)
@@ -26,7 +30,8 @@ impl Managed {
                 || self.broken.is(Mutant::BelieveAbsurdEpochs))
     }
 
-    /// Whether a number can be true beside the one that is `known`, and what the others have `told` in their hellos.
+    /// Whether `number` is plausible, given this Duke's `known` value and the values that `told` extracts from recent
+    /// hellos.
     fn is_in_reach(&self, number: u64, known: u64, told: impl Fn(&Hello) -> u64) -> bool {
         let horizon = Horizon {
             known,
@@ -39,7 +44,7 @@ impl Managed {
         horizon.includes(number, hellos.map(told))
     }
 
-    /// Takes an epoch another member told of; false if it is beyond reason.
+    /// Adopts an epoch reported by another member, if it is newer. Returns `false` if it is implausible.
     pub(crate) fn hear_epoch(&mut self, epoch: u64) -> bool {
         if !self.is_reasonable(epoch) {
             tracing::warn!(
@@ -53,7 +58,7 @@ impl Managed {
             let unsaved = self.durable.change(|state| state.raise_epoch(epoch));
             self.publish("+new-epoch", &epoch.to_string());
             self.persist(unsaved);
-            // Somebody else has been elected since, or is about to be.
+            // Another Duke has been elected in the newer epoch, or is about to be.
             self.yield_to_another();
         }
         true

@@ -1,4 +1,9 @@
-//! The events Sentinel publishes: names and payloads as its clients know them.
+//! Publishes Sentinel's Pub/Sub events, such as `+switch-master`, with the names and payloads that Sentinel clients
+//! expect.
+//!
+//! An event that contains addresses is rendered for each [`Audience`], so that every subscriber receives addresses that
+//! it can reach, and is repeated for each alias of the master. Events wait for earlier writes of the state file, so
+//! `+switch-master` never names a master that is not on disk.
 
 use std::{collections::BTreeSet, net::SocketAddr};
 
@@ -70,7 +75,8 @@ impl Managed {
         });
     }
 
-    /// Publishes that these clients now reach `node` at another address than `old`.
+    /// Publishes that the address of `node` has changed for this audience: `+switch-master` for the master, otherwise
+    /// `+slave`.
     pub(super) fn publish_address(
         &mut self,
         audience: Audience,
@@ -88,7 +94,7 @@ impl Managed {
         }
     }
 
-    /// Publishes an event about the master: `master <name> <ip> <port>` and more.
+    /// Publishes an event about the master: `master <name> <ip> <port>`, followed by `more`.
     pub(crate) fn publish_master(&mut self, name: &'static str, more: &str) {
         let Some(master) = self.durable.master else {
             return;
@@ -124,7 +130,7 @@ impl Managed {
         });
     }
 
-    /// Tells clients which Dukes have come.
+    /// Publishes `+sentinel` for each Duke that has newly joined.
     pub(crate) fn announce_peers(&mut self) {
         if self.durable.master.is_some() {
             for id in self.peers.take_newcomers(&self.durable.roster) {
@@ -133,7 +139,7 @@ impl Managed {
         }
     }
 
-    /// Says which replicas are not among the data nodes `known` before.
+    /// Publishes `+slave` for each replica that is not in `known`, the previous list of servers.
     pub(crate) fn announce_nodes(&mut self, known: &BTreeSet<SocketAddr>) {
         let Some(master) = self.durable.master else {
             return;

@@ -1,6 +1,8 @@
-//! The external port: discovery for clients that have no route to the data nodes' own addresses.
+//! The external port: Sentinel discovery for clients that have no route to the data servers' own addresses, such as
+//! those outside Kubernetes.
 //!
-//! External addresses appear only in replies and events. Elections, replication and monitoring never use them.
+//! The operator supplies an external address for each server with `DUKE EXTERNAL`. These addresses appear only in
+//! replies and events. Elections, replication and monitoring never use them.
 
 use std::{collections::BTreeMap, net::SocketAddr};
 
@@ -26,7 +28,8 @@ impl Managed {
         self.audience(client).is_external
     }
 
-    /// Where these clients reach a data node. External clients never receive its internal address.
+    /// The address at which this audience reaches a server. External clients never receive an internal address, so the
+    /// result is `None` for a server that is not exposed to them.
     pub(crate) fn announced(&self, audience: Audience, node: SocketAddr) -> Option<Endpoint> {
         if !audience.is_external {
             let name = self.durable.roster.hostnames().of_node(node);

@@ -1,7 +1,11 @@
-//! Replacing the master of a closed group: carries out what [`MasterChange`] decides.
+//! Executes failovers and switchovers in managed mode.
 //!
-//! Says here what its steps mean to data nodes that are told by their addresses, and what changes when the master is
-//! another one.
+//! [`MasterChange`] is the state machine that decides each step, and performs no I/O. This module gives it a view of
+//! the group, and turns its steps into commands such as `CLIENT PAUSE` and `REPLICAOF`.
+//!
+//! It also records every new master, whether this Duke promoted it or learned of it from a peer or the operator. The
+//! master is persisted before clients receive `+switch-master`, and queued commands that name the previous master are
+//! withdrawn.
 
 pub(super) mod account;
 mod appraisal;
@@ -29,19 +33,20 @@ use crate::{
     time::millis,
 };
 
-/// How long clients' writes wait at a time, at most. Duke's own questions do not wait with them.
+/// The longest single pause of clients' writes during a switchover. Duke's own requests are not paused.
 const HOLD: Duration = Duration::from_millis(500);
-/// How long a node may take to become master.
+/// How long a server may take to become master.
 const PROMOTION_PATIENCE: Duration = Duration::from_secs(2);
 
 impl Managed {
-    /// Goes on with a succession as far as it can go now.
+    /// Advances the running master change, if any, as far as it can go now.
     pub(crate) fn fail_over(&mut self) {
         while self.master_change.is_on() && self.decide(MasterChange::advance) {}
     }
 
     pub(crate) fn group_view(&self, master: SocketAddr) -> GroupView<'_, SocketAddr> {
-        // A Duke that was not told the data nodes of record cannot know who else may have more.
+        // A Duke that has not received the list of servers cannot know whether another one has more data, so it
+        // considers none.
         let is_told = !self.durable.roster.nodes().is_empty();
         let nodes = self.nodes.values().filter(|_| is_told);
         let needed_witnesses = self.master_settings().witnesses;
@@ -70,7 +75,7 @@ impl Managed {
         }
     }
 
-    /// Carries out what was decided; false if that was nothing.
+    /// Executes the pending steps of the master change. Returns `false` if there were none.
     pub(crate) fn carry_out(&mut self) -> bool {
         self.note_candidacy();
         let mut any = false;
@@ -132,7 +137,8 @@ impl Managed {
         }
     }
 
-    /// Asks a node for INFO. A master holds its clients' writes until its heir says that it has everything.
+    /// Requests `INFO` from a server. A switchover's target is polled quickly, because writes stay paused until it has
+    /// caught up.
     fn ask_now(&mut self, node: SocketAddr) {
         let next = if self.master_change.hurries(node) {
             POLL
@@ -142,7 +148,7 @@ impl Managed {
         self.request_info(node, self.now.after(next));
     }
 
-    /// Gives a node another role, in one transaction; what it said before counts no more.
+    /// Changes a server's role in one transaction, and invalidates its last `INFO`.
     fn give_role(
         &mut self,
         address: SocketAddr,
@@ -171,8 +177,8 @@ impl Managed {
         self.invalidate_info(address);
     }
 
-    /// An order that is still waiting for the disk must not leave once it is no longer meant: its
-    /// connection goes with it.
+    /// Cancels outdated commands to a server by closing the connection, so that none that still waits for the disk is
+    /// sent later.
     pub(crate) fn withdraw(&mut self, address: SocketAddr) {
         let link = self.nodes.get(&address).and_then(|node| node.link.up());
         if let Some(link) = link {
@@ -180,14 +186,14 @@ impl Managed {
         }
     }
 
-    /// Withdraws every order to follow the master that was not answered yet.
+    /// Cancels the commands to all servers that are being repointed and have not yet reported the result.
     pub(super) fn withdraw_pointing(&mut self) {
         for address in self.nodes.select(|node| node.pointing) {
             self.withdraw(address);
         }
     }
 
-    /// This Duke made `by` the master.
+    /// Records that this Duke has promoted `by`. `old` is the master that stepped down for it, in a switchover.
     fn replace(&mut self, by: SocketAddr, epoch: u64, old: Option<Old<SocketAddr>>) {
         let configured = (self.durable.generation, epoch);
         let unsaved = self.durable.change(|state| state.configure(configured));
@@ -207,24 +213,26 @@ impl Managed {
         self.publish_master("+failover-end", "");
     }
 
-    /// Somebody else made `address` master, in an epoch and generation that are `unsaved`, and may have told of its `history`.
+    /// Adopts a master chosen by another Duke or the operator. `unsaved` is the change to its epoch and generation, and
+    /// `history` is its replication history if the sender included that.
     pub(crate) fn adopt(
         &mut self,
         address: SocketAddr,
         history: Option<&Record>,
         unsaved: Unsaved,
     ) {
-        // What it said before may be of an earlier time in which it was master, and of another history.
+        // The server's last `INFO` may date from an earlier term as master, with another replication ID.
         self.invalidate_info(address);
         self.switch(address, "", Origin::Adopted, history, unsaved);
-        // A process that restarted since cannot pass for the master: it follows nothing.
+        // Any run ID is safe to accept: a process that has restarted since the promotion is a replica without a master,
+        // and cannot be mistaken for the master.
         if let Some(node) = self.nodes.get_mut(&address) {
             node.forget_process();
         }
     }
 
-    /// `address` is the master from now on, by what the state already says of epochs and generation;
-    /// `process` is its run id, if it was this Duke that saw it become master.
+    /// Makes `address` the master, in the epoch and generation that the state already holds. `process` is its run ID if
+    /// this Duke promoted it, and otherwise empty.
     fn switch(
         &mut self,
         address: SocketAddr,
@@ -233,8 +241,8 @@ impl Managed {
         history: Option<&Record>,
         unsaved: Unsaved,
     ) {
-        // Another Duke may have promoted the very node that this one is promoting. This succession then goes on: the nodes
-        // that it set aside follow the master only once it has finished.
+        // Another Duke may have promoted the same server that this one is promoting. This master change then continues,
+        // because the servers that it set aside follow the master only once it has finished.
         let goes_on = self
             .master_change
             .promotes(address, self.durable.config_epoch);
@@ -243,7 +251,7 @@ impl Managed {
             self.carry_out();
         }
         if self.durable.master != Some(address) {
-            // These orders name the former master.
+            // These commands name the previous master.
             self.withdraw_pointing();
         }
         let has_crashed = self.has_master_crashed();
@@ -285,10 +293,9 @@ impl Managed {
         }
     }
 
-    /// Starts a failover because somebody asked for it; false if there is nobody to promote.
+    /// Starts an election for a requested switchover. Returns `false` if no replica could be promoted.
     ///
-    /// Whether somebody has all the data is seen once everybody was asked; what is known now may be
-    /// a moment old.
+    /// Whether a replica has all the data is checked later, with fresh `INFO` from every server.
     pub(crate) fn start_by_order(&mut self, cause: Cause) -> bool {
         let master = self.durable.master;
         let able =

@@ -1,4 +1,8 @@
-//! Takes the [gate's settings](crate::group::gate), and moves clients when their ports change.
+//! Applies the [settings for the gate](crate::group::gate), the agent's proxy that holds replies until replicas have
+//! confirmed the writes.
+//!
+//! Clients of a group with gates must connect to the gates' ports instead of the servers' own. This module substitutes
+//! those ports in announced addresses, and publishes events when they change, so that clients reconnect.
 
 use std::net::SocketAddr;
 
@@ -20,7 +24,8 @@ impl Managed {
         }
     }
 
-    /// `SENTINEL SET name option value`. A Duke without a master takes these too, so that it never announces the wrong ports.
+    /// `SENTINEL SET name option value`. A Duke accepts these options before it knows a master, so that it never
+    /// announces the wrong ports.
     pub(super) fn set_gate(&mut self, option: &str, value: &str) -> Frame {
         let before = self.durable.roster.gate();
         let Some(gate) = before.with(option, value) else {

@@ -1,4 +1,7 @@
-//! Takes the [hostnames](crate::group::hostnames), and moves internal clients when their addresses change.
+//! Applies the [DNS names](crate::group::hostnames) that internal clients receive in place of IP addresses.
+//!
+//! Clients cache addresses, so a changed name is published as `+switch-master` or `+slave`. Duke itself always connects
+//! by IP address.
 
 use std::net::SocketAddr;
 
@@ -10,7 +13,7 @@ use crate::{
     words::shortened,
 };
 
-/// What each audience is told about each data node.
+/// The address announced to each audience for each server.
 type Announcements = Vec<(Audience, SocketAddr, Option<Endpoint>)>;
 
 impl Managed {
@@ -19,7 +22,8 @@ impl Managed {
         Endpoint::named(self.durable.roster.hostnames().of_dukes(), peer)
     }
 
-    /// `SENTINEL SET name hostnames value`. A Duke without a master takes it too, so that it never announces an IP address first.
+    /// `SENTINEL SET name hostnames value`. A Duke accepts this before it knows a master, so that it never announces an
+    /// IP address first.
     pub(super) fn set_hostnames(&mut self, value: &str) -> Frame {
         let Some(names) = Hostnames::read(value) else {
             let value = shortened(value);

@@ -1,5 +1,8 @@
-//! Connections to data nodes and other Dukes: who is connected to, how often they are pinged, and whom their answers
-//! concern.
+//! Maintains this Duke's outgoing connections, or links: one to each data server and one to each other Duke.
+//!
+//! This module opens and closes links to match the roster, replaces stale ones, and sends the `PING`s on which failure
+//! detection is based. Every request is tagged with a [`Purpose`], by which its reply is routed to the right handler.
+//! [`crate::link`] keeps the state of each connection.
 
 mod encryption;
 mod login;
@@ -19,20 +22,20 @@ use crate::{
     output::Output,
 };
 
-/// The longest pause between two PINGs, and the shortest.
+/// The bounds of the `PING` interval, which is otherwise a quarter of `down-after-milliseconds`.
 const PING_PERIOD_MAX: Duration = Duration::from_millis(250);
 const PING_PERIOD_MIN: Duration = Duration::from_millis(10);
 
-/// Whose connection it is.
+/// The remote end of a link.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) enum Owner {
     Node(SocketAddr),
-    /// The host of this node, which is only knocked at.
+    /// A probe of this server's host: a TCP connection on which nothing is sent.
     Host(SocketAddr),
     Peer(String),
 }
 
-/// The connections to everybody.
+/// The links to all servers and Dukes.
 pub(super) fn links<'a>(
     nodes: &'a mut Nodes,
     peers: &'a mut Peers,
@@ -42,10 +45,11 @@ pub(super) fn links<'a>(
 }
 
 impl Managed {
-    /// Brings peers and nodes in line with the roster, and closes the connections to those that left it.
+    /// Updates the peers and servers from the roster, and closes the links to those that left it.
     pub(crate) fn sync_roster(&mut self) {
         let mut wanted = self.durable.roster.nodes().clone();
-        // The operator may not know yet that a node became master, or that its pod is gone.
+        // Monitor the master even if the operator's list lacks it. That list can lag behind promotions and deleted
+        // pods.
         wanted.extend(self.durable.master);
         let peers = self
             .peers
@@ -55,7 +59,7 @@ impl Managed {
         }
     }
 
-    /// Gives up connections on which nothing is heard any more, makes those that are missing, and pings.
+    /// Closes stale links, opens missing ones, and sends the `PING`s that are due.
     pub(super) fn tend_links(&mut self) {
         let (now, patience) = (self.now, self.patience());
         let down_after = patience.down_after;
@@ -97,12 +101,12 @@ impl Managed {
         }
     }
 
-    /// Sends a command to a node, if its connection stands.
+    /// Sends a command to a server, if it is connected.
     pub(crate) fn ask_node(&mut self, address: SocketAddr, purpose: Purpose, words: &[&str]) {
         let Some(node) = self.nodes.get_mut(&address) else {
             return;
         };
-        // Whoever has yet to let us in is given no orders.
+        // Until the server has accepted the login, only requests for its state are sent.
         if node.link.up().is_some() || purpose.is_info() {
             let asked = (purpose, purpose.send_order());
             self.links
@@ -110,7 +114,7 @@ impl Managed {
         }
     }
 
-    /// Sends a command to another Duke, if its connection stands.
+    /// Sends a command to another Duke, if it is connected.
     pub(crate) fn ask_peer(&mut self, id: &str, purpose: Purpose, words: &[&str]) {
         if let Some(peer) = self.peers.get_mut(id) {
             let asked = (purpose, purpose.send_order());
@@ -119,7 +123,7 @@ impl Managed {
         }
     }
 
-    /// Ends a connection; it is made anew when that is due.
+    /// Closes a link. It is reopened after the usual delay.
     pub(super) fn disconnect(&mut self, link: LinkId, why: LinkError) {
         self.overtake(Output::Disconnect { link });
         self.link_down(link, why);
@@ -157,7 +161,7 @@ impl Managed {
             }
             Owner::Peer(id) => {
                 if id == self.durable.leader && self.waits_for_another() {
-                    // The leader may have left the master half way.
+                    // The leader may have failed in the middle of a switchover, so check the master's role.
                     self.refresh_master();
                 }
             }
@@ -166,7 +170,7 @@ impl Managed {
         }
     }
 
-    /// Takes an answer; true if nothing follows from it that would have to be decided anew.
+    /// Handles a reply. Returns `true` if it cannot affect any decision.
     pub(super) fn replied(&mut self, id: LinkId, request: RequestId, reply: &Frame) -> bool {
         let Some(owner) = self.links.owner(id) else {
             return true;
@@ -195,7 +199,8 @@ impl Managed {
                         link.deadline()
                     }
                 };
-                // Silence that has an end is judged, and the next PING may be due earlier now.
+                // The decisions must run if the peer was marked as down, or if the next `PING` is now due at another
+                // time.
                 is_pong(reply) && next == due && down.is_none()
             }
             Some(purpose) => {

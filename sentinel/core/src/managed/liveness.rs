@@ -1,4 +1,12 @@
-//! Is somebody down? Alone (`S_DOWN`) by silence or by evidence, and together (`O_DOWN`) by asking.
+//! Failure detection: marks servers and Dukes as down in this Duke's own view (Sentinel's `S_DOWN`), and asks the other
+//! Dukes whether they agree about the master (`O_DOWN`). A failover starts only after that agreement.
+//!
+//! Two kinds of [evidence](crate::group::evidence) are counted separately:
+//!
+//! - The master is *down* if it has been silent for too long, or has lost its role. The quorum must agree.
+//! - The master is *gone* if its process has exited or refuses connections. This needs no timeout, but a firewall can
+//!   also refuse connections. A majority must therefore agree, even if the quorum is lower, and the replicas must
+//!   confirm that replication has stopped.
 
 use std::{net::SocketAddr, time::Duration};
 
@@ -13,23 +21,23 @@ use crate::{
     time::Time,
 };
 
-/// How long another Duke's finding counts: it is asked anew ten times meanwhile. Sentinel: five
-/// times its ask-period.
+/// How long another Duke's finding stays valid. It is requested ten times in that period. Redis Sentinel uses five
+/// times its ask period.
 pub(super) const OPINION_LIFE: Duration = Duration::from_secs(1);
 
-/// How long a master that made way is waited for: its leader promotes another node or gives it its role back.
+/// How long a master that has stepped down may wait for the leader to promote another server or restore its role.
 const HANDOVER: Duration = Duration::from_secs(1);
 
-/// How long a master that restarted is doubted although the others find it well. They notice a restart
-/// within a second, if they are in touch with it.
+/// How long a restarted master stays marked as down although other Dukes consider it healthy. Those that are connected
+/// to it notice a restart within a second.
 const DOUBT: Duration = Duration::from_secs(5);
 
 impl Managed {
     /// Accepts a restarted master's new process when the other Dukes have.
     ///
-    /// A server starts as a replica of nothing. If it is master all the same, an elected leader promoted it again, and may have
-    /// died before it told anybody. That is believed when, long after the restart, a majority has given its opinion, at least
-    /// one of them finds the master well, and too few find it down to replace it.
+    /// Every server starts as a replica without a master. If it is a master nevertheless, an elected leader promoted it
+    /// again, and may have died before announcing that. This Duke assumes so when [`DOUBT`] has passed, a majority has
+    /// reported, at least one Duke considers the master healthy, and too few consider it down for a failover.
     fn accept_restarted_master(&mut self) {
         let now = self.now;
         let doubted = self.master().and_then(|node| {
@@ -54,15 +62,15 @@ impl Managed {
         self.remember_process();
     }
 
-    /// There is a first sign that the master's process has ended.
+    /// Handles the first sign that the master's process has exited.
     pub(super) fn suspect_death(&mut self, master: SocketAddr) {
         self.accounts.master_hung_up(self.now);
         self.classify_crash();
         self.nodes.call_witnesses(master);
     }
 
-    /// An agent saw the process with this run id end. That tells something only if it is the master's: the report may be late,
-    /// and another process at its address by now.
+    /// Handles an agent's report that the process `run_id` has exited. It counts only if that is the master's run ID,
+    /// because the report may be late, and another process may have the address by now.
     pub(super) fn process_exited(&mut self, run_id: &str) {
         if let Some(master) = self.durable.master
             && self.nodes.note_exit(master, run_id)
@@ -71,7 +79,7 @@ impl Managed {
         }
     }
 
-    /// Marks who is down and who is back.
+    /// Updates which servers and Dukes are down, and publishes `+sdown` and `-sdown`.
     pub(crate) fn judge(&mut self) {
         self.accept_restarted_master();
         let (now, master) = (self.now, self.durable.master);
@@ -96,7 +104,7 @@ impl Managed {
             if master == Some(address) {
                 self.tally.count_finding(evidence);
                 self.publish_master("+sdown", evidence.remark());
-                // The other Dukes and all nodes are asked at once.
+                // Query the other Dukes and all servers immediately.
                 self.peers.hurry_opinions(now);
                 self.nodes
                     .values_mut()
@@ -113,7 +121,8 @@ impl Managed {
         }
     }
 
-    /// Whether the master made way for a Duke that cannot be reached any more: nobody waits for its next step.
+    /// Whether the master stepped down for a leader that is now unreachable. There is no point in waiting for that
+    /// leader.
     pub(crate) fn is_deserted(&self) -> bool {
         let made_way = self.master_role.made_way().is_some();
         let leader = || self.peers.get(&self.durable.leader);
@@ -121,19 +130,19 @@ impl Managed {
         made_way && is_gone() && self.waits_for_another()
     }
 
-    /// When a master that made way is waited for no longer.
+    /// When a master that has stepped down will be marked as down.
     pub(crate) fn handover_expiry(&self) -> Option<Time> {
         let node = self.master()?;
         let expiry = self.master_role.made_way()?.after(HANDOVER);
         node.down.is_none().then_some(expiry)
     }
 
-    /// Whether this Duke finds the master down.
+    /// Since when this Duke has considered the master down, if it does.
     pub(crate) fn master_down(&self) -> Option<Time> {
         self.master()?.down
     }
 
-    /// What this Duke found out about the master by itself.
+    /// This Duke's own finding about the master.
     pub(crate) fn finding(&self) -> Finding {
         let master = self.master().filter(|master| master.down.is_some());
         master.map_or_else(Finding::default, |master| Finding {
@@ -142,14 +151,14 @@ impl Managed {
         })
     }
 
-    /// Since when the others have been asked about a master that is gone.
+    /// When this Duke started to ask for confirmation that the master's process is gone.
     pub(super) fn death_told(&self) -> Option<Time> {
         let master = self.master()?;
         master.contact.asked()
     }
 
-    /// Whether all replicas that were in touch with the master have lost touch with it. One that does not answer may have more
-    /// data than the others, and is waited for until it is found down itself.
+    /// Whether every replica that was connected to the master, and at least one, has stopped receiving from it. A
+    /// replica that does not answer may have the most data, so it is waited for until it is marked as down itself.
     fn is_death_confirmed(&self) -> bool {
         let Some(master) = self.durable.master else {
             return false;
@@ -157,7 +166,7 @@ impl Managed {
         let has_exited = self.master().is_some_and(|it| it.contact.has_exited());
         let others = self.nodes.values().filter(|node| node.address != master);
         let said = others.filter_map(|node| {
-            // Somebody may have been made master already, or is about to be.
+            // A server that is a master or is set aside shows that another leader has promoted one, or is about to.
             let (info, others) = (&node.info, node.is_master() || self.is_aside(&node.info));
             let follows = others || info.role.follows(master);
             let (is_there, served) = (node.down.is_none(), node.is_served_by(master));
@@ -172,19 +181,20 @@ impl Managed {
         is_confirmed_by(said) || self.broken.is(Mutant::IgnoreReplicas)
     }
 
-    /// Whether the others' opinion of the master is needed.
+    /// Whether this Duke needs the other Dukes' findings about the master.
     pub(crate) fn wants_opinions(&self) -> bool {
         self.durable.memory && self.finding().is_bad()
     }
 
-    /// The epoch in which a peer is to be asked for its vote: its answer may have been lost.
+    /// The epoch of this Duke's candidacy, if the peer's vote is still missing. The request is repeated, because its
+    /// reply may have been lost.
     fn vote_missing(&self, id: &str) -> Option<u64> {
         let epoch = self.master_change.candidacy()?.epoch;
         let opinion = &self.peers.get(id)?.opinion;
         (!opinion.has_voted(epoch)).then_some(epoch)
     }
 
-    /// Asks the others what they think of the master, and draws the conclusion.
+    /// Asks the other Dukes whether the master is down, and publishes `+odown` or `-odown` when the result changes.
     pub(crate) fn consult(&mut self) {
         if !self.finding().is_bad() && !self.agreement.is_reached() {
             return;
@@ -205,10 +215,10 @@ impl Managed {
         }
     }
 
-    /// How many Dukes find the master down, by the kind of evidence that decides.
+    /// How many Dukes report the master as failed, and how many must, for the kind of evidence that decides.
     pub(crate) fn decisive_count(&self) -> Count {
         let quorum = usize::try_from(self.durable.roster.quorum().max(1)).unwrap_or(usize::MAX);
-        // That it is gone needs a majority, however low the quorum is: one Duke may be refused by its own firewall.
+        // "Gone" needs a majority however low the quorum is, because a single Duke may be refused by its own firewall.
         let several = if self.broken.is(Mutant::BelieveOneRefusal) {
             1
         } else {
@@ -233,7 +243,8 @@ impl Managed {
         Count::decisive(down, gone, || self.is_death_confirmed())
     }
 
-    /// Asks one Duke whether it finds the master down, and for its vote in `epoch`. In an outage a candidate says whom it would promote.
+    /// Asks one Duke whether the master is down and, with an `epoch`, for its vote. In a failover, the vote request
+    /// names the server that this Duke would promote.
     pub(crate) fn ask_opinion(&mut self, id: &str, epoch: Option<u64>) {
         let Some(master) = self.durable.master else {
             return;
@@ -272,7 +283,7 @@ impl Managed {
         }
     }
 
-    /// Another Duke answered what it thinks, and perhaps for whom it voted.
+    /// Records another Duke's finding and, if `epoch` is set, its vote.
     pub(crate) fn opinion(&mut self, id: &str, epoch: Option<u64>, reply: &Frame) {
         let now = self.now;
         if let Some(peer) = self.peers.get_mut(id) {
@@ -281,10 +292,10 @@ impl Managed {
         }
     }
 
-    /// Another Duke asked what this one thinks, and told by that what it found.
+    /// Records the finding that another Duke's own question implies.
     pub(crate) fn asked_opinion(&mut self, id: &str, finding: Finding) {
         if let Some(peer) = self.peers.get_mut(id) {
-            // Who asks about a silent master does not say whether it is gone, too.
+            // A question about a silent master does not show whether it is also gone, so keep the earlier finding.
             let told = peer.opinion.finding(self.now, OPINION_LIFE);
             let gone = finding.gone || (finding.down && told.gone);
             peer.opinion.tells(self.now, Finding { gone, ..finding });

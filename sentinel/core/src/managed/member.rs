@@ -1,4 +1,9 @@
-//! The other Dukes: what is known of each, which of them belong to the group, and whether they agree with this one.
+//! Tracks the other Dukes of the group, the peers: their links, their latest hellos, and when each is next due for a
+//! request.
+//!
+//! The set of peers follows the operator's [roster](crate::group::roster), and a hello from an unlisted Duke never adds
+//! one. From the peers' hellos, this module determines when a new roster is committed, and whether a majority names the
+//! same master as this Duke. Repointing depends on that majority, so that a partitioned Duke cannot undo a failover.
 
 pub(super) mod hello;
 mod recovery;
@@ -27,19 +32,19 @@ pub(crate) struct Peer {
     pub(crate) id: String,
     pub(crate) address: SocketAddr,
     pub(crate) link: Link<Purpose>,
-    /// Whether clients were told that it has come.
+    /// Whether `+sentinel` has been published for it.
     pub(crate) is_announced: bool,
-    /// Since when this Duke finds it down.
+    /// Since when this Duke has considered it down.
     pub(crate) down: Option<Time>,
-    /// What it said of the master.
+    /// Its latest finding about the master, and its latest vote.
     pub(crate) opinion: Opinion,
     pub(crate) last_hello: Option<Time>,
     next_hello: Time,
-    /// Whether it remembers the group's past, once it has said so.
+    /// Whether it has its election state. `None` until it has reported that.
     pub(crate) memory: Option<bool>,
-    /// Its last hello, believed or not.
+    /// Its latest hello, even if that was rejected as implausible or outdated.
     pub(crate) hello: Option<Hello>,
-    /// What it answered to this recovery's nonce.
+    /// Its reply to this process's `DUKE RECOVER`.
     recollection: Option<Recollection>,
     next_recovery: Time,
 }
@@ -62,20 +67,20 @@ impl Peer {
         }
     }
 
-    /// The master that it names, if that is of this generation and epoch.
+    /// The master in its latest hello, if that has this generation and epoch.
     pub(crate) fn names(&self, configured: (u64, u64)) -> Option<SocketAddr> {
         let hello = self.hello.as_ref();
         let hello = hello.filter(|hello| hello.configured() == configured);
         hello.map(|hello| hello.master)
     }
 
-    /// A new connection stands: whatever is said or asked regularly is due at once.
+    /// Makes all periodic requests due, for a new connection.
     pub(crate) fn connected(&mut self, now: Time) {
         (self.next_hello, self.next_recovery) = (now, now);
         self.opinion.ask_at(now);
     }
 
-    /// It said hello. If it names a master older than `ours`, it is sent our hello at once.
+    /// Records a hello. If it names an older master than `ours`, this Duke's hello is sent immediately.
     fn record_hello(&mut self, now: Time, hello: &Hello, ours: (u64, u64)) {
         self.last_hello = Some(now);
         self.memory = Some(true);
@@ -85,13 +90,14 @@ impl Peer {
         }
     }
 
-    /// It answered `DUKE RECOVER`. Only a Duke with memory and with consistent epochs is believed.
+    /// Records a reply to `DUKE RECOVER`. It is kept only if the peer has election state and its epochs are consistent.
     fn record_past(&mut self, memory: bool, past: Option<Recollection>) {
         self.memory = Some(memory);
         self.recollection = past.filter(|past| memory && past.config_epoch <= past.current_epoch);
     }
 
-    /// When it is next to be attended to, by a Duke that has `memory` or not, and `consults` the others or not.
+    /// The next deadline for this peer. `memory` is whether this Duke has election state, and `consults` whether it is
+    /// asking about the master.
     pub(crate) fn deadline(
         &self,
         down_after: Duration,
@@ -116,11 +122,11 @@ impl Peer {
     }
 }
 
-/// All other Dukes, by their names.
+/// All other Dukes, by ID.
 #[derive(Debug, Default)]
 pub(crate) struct Peers {
     known: BTreeMap<String, Peer>,
-    /// The sequence with which the roster that names them is durable.
+    /// The sequence number of the write that makes the current roster durable.
     roster_saved: u64,
 }
 
@@ -141,7 +147,8 @@ impl Peers {
         self.known.values_mut()
     }
 
-    /// Follows the roster, in which this Duke is `own`. Returns the connections of those that left it.
+    /// Updates the peers from the roster, in which this Duke's ID is `own`. Returns the links of those that were
+    /// removed.
     pub(crate) fn sync(&mut self, now: Time, roster: &Roster, own: &str) -> Vec<LinkId> {
         let others = || roster.company().filter(|(id, _)| *id != own);
         let left = |id: &String, peer: &mut Peer| !others().any(|it| it == (id, &peer.address));
@@ -154,27 +161,27 @@ impl Peers {
         gone
     }
 
-    /// A new roster is durable with this sequence: everybody is told of it at once.
+    /// Schedules hellos that announce a new roster, which the write `saved` makes durable.
     pub(crate) fn spread_roster(&mut self, now: Time, saved: u64) {
         self.roster_saved = saved;
         self.hurry_hellos(now);
     }
 
-    /// The next hello goes to everybody at once.
+    /// Makes a hello to every peer due now.
     pub(crate) fn hurry_hellos(&mut self, now: Time) {
         for peer in self.values_mut() {
             peer.next_hello = now;
         }
     }
 
-    /// Everybody is asked for its opinion of the master at once.
+    /// Makes the question whether the master is down due now for every peer.
     pub(crate) fn hurry_opinions(&mut self, now: Time) {
         for peer in self.values_mut() {
             peer.opinion.ask_at(now);
         }
     }
 
-    /// Those that can be asked, and whose `turn` has come.
+    /// The connected peers whose time, as given by `turn`, has come.
     pub(crate) fn due(&self, now: Time, turn: impl Fn(&Peer) -> Time) -> Vec<String> {
         let due = self
             .values()
@@ -182,12 +189,12 @@ impl Peers {
         due.map(|peer| peer.id.clone()).collect()
     }
 
-    /// Those that are to be sent a hello now; their next one is due at `next`.
+    /// Returns the peers that are due for a hello, and reschedules them for `next`.
     fn take_hello_turns(&mut self, now: Time, next: Time) -> Vec<String> {
         self.take_turns(now, next, |peer| &mut peer.next_hello)
     }
 
-    /// Those that are to be asked for the group's past now; they are asked again at `next`.
+    /// Returns the peers that are due for `DUKE RECOVER`, and reschedules them for `next`.
     fn take_recovery_turns(&mut self, now: Time, next: Time) -> Vec<String> {
         self.take_turns(now, next, |peer| &mut peer.next_recovery)
     }
@@ -208,14 +215,14 @@ impl Peers {
         due
     }
 
-    /// There is nothing to say yet: hellos that are due are left out until `next`.
+    /// Postpones the hellos that are due until `next`.
     fn skip_hellos(&mut self, now: Time, next: Time) {
         for peer in self.values_mut().filter(|peer| peer.next_hello <= now) {
             peer.next_hello = next;
         }
     }
 
-    /// Marks who is down by silence and who is back. Returns the event for each change.
+    /// Marks silent peers as down and responsive ones as up. Returns the event for each change.
     pub(crate) fn judge(&mut self, now: Time, down_after: Duration) -> Vec<(&'static str, String)> {
         let changes = self.values_mut().filter_map(|peer| {
             let event = mark(&mut peer.down, now, peer.link.is_silent(now, down_after))?;
@@ -224,8 +231,8 @@ impl Peers {
         changes.collect()
     }
 
-    /// The newcomers that clients may be told of now, each of them once. Every Duke in reach must hold the roster first: a
-    /// client that hears of a newcomer asks any Duke who there is, and may go by that answer for good.
+    /// Returns the new peers that can be announced now, each only once. Every Duke that is up must hold the roster
+    /// first: after `+sentinel`, a client may ask any Duke for the members, and keep that answer permanently.
     pub(crate) fn take_newcomers(&mut self, roster: &Roster) -> Vec<String> {
         let holds = |peer: &Peer| roster.is_held_by(&peer.id) && peer.last_hello.is_some();
         let mut new = Vec::new();
@@ -242,13 +249,13 @@ impl Peers {
     }
 }
 
-/// How old a hello may be that confirms what we believe.
+/// How long a peer's hello counts as confirmation of the master.
 const HELLO_LIFE: Duration = Duration::from_millis(2500);
-/// How long the Duke that promoted the master may give orders without the others' confirmation.
+/// How long the Duke that promoted the master may repoint servers without the other Dukes' confirmation.
 const LEADERSHIP: Duration = Duration::from_secs(2);
 
 impl Managed {
-    /// Another Duke says which lists it holds.
+    /// Records the roster versions in another Duke's hello.
     pub(super) fn hear_roster(&mut self, hello: &Hello) {
         let ours = hello.said.name == self.settings.group && self.is_believable(hello);
         if ours && self.durable.memory {
@@ -258,7 +265,7 @@ impl Managed {
         }
     }
 
-    /// Finds out whether this Duke's list of Dukes is in force.
+    /// Checks whether the peers' reports show that this Duke's roster is committed.
     fn settle_roster(&mut self) {
         let settle = |state: &mut Durable| state.roster.settle(&state.id);
         let (settled, unsaved) = self.durable.offer(settle);
@@ -271,7 +278,7 @@ impl Managed {
         }
     }
 
-    /// Another list of Dukes was taken: by an older one somebody may have been elected in any epoch up to this.
+    /// Applies a newly accepted roster. A leader may have been elected under an older one in any epoch up to `epoch`.
     pub(crate) fn take_roster(&mut self, epoch: u64, unsaved: Unsaved) {
         self.follow_roster(epoch, unsaved);
         self.settle_roster();
@@ -284,7 +291,8 @@ impl Managed {
         self.peers.spread_roster(self.now, saved);
     }
 
-    /// Whether a hello names a [rival](crate::group::rival) that this Duke is to go by.
+    /// Whether a hello names [another master of the same epoch](crate::group::rival) that a majority supports. This
+    /// Duke then adopts it.
     pub(super) fn is_outvoted(&self, hello: &Hello) -> bool {
         let epoch = hello.configured();
         let differs =
@@ -298,19 +306,19 @@ impl Managed {
         differs && rival.prevails()
     }
 
-    /// Whether another Duke's hello is young enough to confirm what we believe.
+    /// Whether a peer is up and its latest hello is recent enough to count.
     pub(crate) fn is_fresh(&self, peer: &Peer) -> bool {
         let young = |at| self.now.since(at) <= HELLO_LIFE;
         peer.down.is_none() && peer.last_hello.is_some_and(young)
     }
 
-    /// Whether another Duke believes in the same master of the same epoch, by its last hello.
+    /// Whether a peer's latest hello names the same master, generation and epoch as this Duke.
     pub(crate) fn is_of_one_mind(&self, peer: &Peer) -> bool {
         let named = peer.names(self.durable.configured());
         named.is_some() && named == self.durable.master
     }
 
-    /// A Duke that names another master of the same epoch.
+    /// A peer that names a different master for the same epoch.
     pub(crate) fn rival(&self) -> Option<&Peer> {
         let rival = |peer: &&Peer| {
             let named = peer.names(self.durable.configured());
@@ -319,7 +327,7 @@ impl Managed {
         self.peers.values().find(rival)
     }
 
-    /// What all Dukes say of this one's master.
+    /// Collects which Dukes name the same master as this one.
     pub(crate) fn master_agreement(&self) -> MasterAgreement<'_, SocketAddr> {
         let others = self.peers.values().map(|peer| Belief {
             id: &peer.id,
@@ -327,7 +335,8 @@ impl Managed {
             is_down: peer.down.is_some(),
             is_linked: peer.link.up().is_some(),
         });
-        // Where replicas confirm writes they follow a new master only when a majority knows of it: others could take them back.
+        // With witnesses, replicas follow a new master only once a majority knows of it. Otherwise other Dukes could
+        // point them back at the old one.
         let may_hurry = self.master_settings().witnesses == 0;
         MasterAgreement {
             now: self.now,

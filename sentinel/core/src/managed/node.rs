@@ -1,4 +1,9 @@
-//! What is known of the data nodes of a closed group, and how each thing that is seen of one changes that. Sends nothing.
+//! What this Duke has observed of each data server, or node, and how each reply or connection failure updates it.
+//!
+//! A server's latest `INFO` is not enough to decide a failover. It does not show whether the process has restarted, has
+//! ever synced with the current master, or was master before. [`Node`] keeps these facts across replies, and
+//! invalidates an `INFO` when a reconnect or role change may have made it outdated. This file only keeps state. The
+//! submodules [`poll`] and [`host_probe`] send the requests.
 
 mod arrival;
 mod hearsay;
@@ -33,95 +38,98 @@ use crate::{
     time::{Time, earliest},
 };
 
-/// How long a server that is down has to answer INFO before it gets commands again.
+/// A server that is marked as down gets commands again if it still answers `INFO` this long afterwards.
 const PROBATION: Duration = Duration::from_secs(10);
 
-/// A data node of record.
+/// A monitored data server.
 #[expect(clippy::struct_excessive_bools, reason = "each is observed by itself")]
 #[derive(Debug)]
 pub(crate) struct Node {
     pub(crate) address: SocketAddr,
     pub(crate) link: Link<Purpose>,
     pub(crate) info: Info,
-    /// While it reads its disk, or has read a log that tells no offset: what it said before, which may be what it finds there.
+    /// Its last `INFO` from before a restart, which suggests what is on its disk. Kept while it is loading, or has only
+    /// loaded an AOF, which carries no offset.
     pub(crate) before_restart: Option<Box<Info>>,
-    /// When INFO was last answered.
+    /// When `info` arrived. `None` if there is none yet, or it has been invalidated.
     pub(crate) informed: Option<Time>,
-    /// When that answer was asked for.
+    /// When `info` was requested.
     asked: Time,
     pub(crate) hearsay: Hearsay,
     next_info: Time,
-    /// When its present role was first reported.
+    /// When it first reported its current role.
     pub(crate) role_since: Time,
-    /// Since when this Duke finds it down.
+    /// Since when this Duke has considered it down.
     pub(crate) down: Option<Time>,
-    /// Why, if it does.
+    /// The reason, while it is down.
     pub(crate) evidence: Evidence,
-    /// What its last connections tell of its process.
+    /// Whether recent connection failures or its agent indicate that its process is gone.
     pub(crate) contact: Contact,
     /// It rejected the last connection because it is at `maxclients`.
     is_saturated: bool,
     /// It answered the last PING with `MISCONF`: it serves reads, but cannot write to its disk.
     pub(crate) is_full: bool,
-    /// What speaks for it while it is silent.
+    /// Signs that it is still running although it is silent.
     vetoes: Vetoes,
-    /// How long it takes to answer, while it is master. One that was missed early stays so until it answers.
+    /// Its recent response times as master, which can shorten its timeout. The shorter timeout applies until it answers
+    /// again.
     latency: Latency,
-    /// The last INFO since which it is known to have got more from its master.
+    /// The time of the last `INFO` after which its replication offset is known to have advanced.
     advanced: Option<Time>,
-    /// What it has to say of a master that is gone.
+    /// Its progress in confirming that the master's process is gone.
     pub(crate) testimony: Testimony,
-    /// What this Duke saw of its data set.
+    /// Whether it has synced with the master, has restarted since, or is a former master.
     pub(crate) data_state: DataState,
     pub(crate) arrival: Arrival,
-    /// Since when it follows the wrong master.
+    /// Since when it has been seen not to follow the master.
     pub(crate) stray: Option<Time>,
-    /// What it may lack of all that a former process of it had confirmed, until it is known to have caught up.
+    /// Set while its process may lack writes that it confirmed before a restart.
     pub(crate) lacks: Option<Lack>,
-    /// Since when it follows the master without being in touch with it.
+    /// Since when it has followed the master with its replication link down.
     pub(crate) behind: Option<Time>,
-    /// The port at which it follows its master is the one for TLS.
+    /// Whether it replicates from its master's TLS port.
     follows_by_tls: bool,
-    /// It was told to follow the master, and has not said since whom it follows.
+    /// Whether it was sent `REPLICAOF` for the master, and has not answered `INFO` since.
     pub(crate) pointing: bool,
-    /// When its clients are cut off once more, because it was the master.
+    /// When to disconnect its clients a second time, if it is a former master.
     next_cut: Option<Time>,
 }
 
-/// The group around a node that answers INFO.
+/// The state of the group that is needed to interpret a server's `INFO`.
 #[derive(Clone, Copy, Debug)]
 struct Context<'a> {
     now: Time,
     asked: Time,
     master: Option<SocketAddr>,
     is_master_up: bool,
-    /// The run id on record for the master.
+    /// The recorded run ID of the master.
     process: &'a str,
-    /// By this INFO the node is set aside for an election.
+    /// Whether this `INFO` shows that the server is set aside for an election.
     is_aside: bool,
-    /// Somebody has seen this very process with all that former ones had confirmed.
+    /// Whether this process is already known to have every write that its predecessors confirmed.
     has_caught_up: bool,
     tls: Tls,
 }
 
-/// Who uses TLS, as of a node's INFO.
+/// The use of TLS at the time of an `INFO`.
 #[derive(Clone, Copy, Debug)]
 struct Tls {
-    /// The node follows a port for it.
+    /// Whether the server replicates from a TLS port.
     by_node: bool,
-    /// The group's links are encrypted.
+    /// Whether the group's links are encrypted.
     by_group: bool,
 }
 
-/// What follows for the group from a node's INFO.
+/// What a server's `INFO` means for the rest of the group.
 #[derive(Clone, Copy, Debug)]
 struct Update {
     process: Process,
-    /// It had reported another role before.
+    /// Whether the server reported a different role before.
     role_changed: bool,
-    /// It was in touch with the master in this reign, so its lineage is the master's.
+    /// Whether it has replicated from the master in the current term, so that its replication IDs are the master's.
     tells_history: bool,
-    /// It is a process that was not heard before, and may lack something: the master has to say anew how much there is.
+    /// Whether this is a newly seen process that may lack writes. The master's offset must be read again to measure
+    /// that.
     is_unmeasured: bool,
 }
 
@@ -157,24 +165,24 @@ impl Node {
         }
     }
 
-    /// Whether it can be talked to and has said what it is.
+    /// Whether it is connected and its `INFO` is valid.
     pub(crate) fn is_known(&self) -> bool {
         self.link.up().is_some() && self.informed.is_some()
     }
 
-    /// Whether it is down, or has not said what it is since that may have changed.
+    /// Whether it is down, disconnected or without a valid `INFO`.
     pub(crate) fn is_away(&self) -> bool {
         self.down.is_some() || !self.is_known()
     }
 
-    /// Whether it is still to say what it is, or to be found down.
+    /// Whether its `INFO` is outstanding, and it has not been marked as down yet.
     pub(crate) fn owes_info(&self) -> bool {
         let is_asked = self.link.up().is_none() || self.link.pending().len() > 0;
         self.down.is_none() && !self.is_known() && is_asked
     }
 
-    /// Whether it is down and has not answered INFO long after that. A former master that only refuses PING is down, too,
-    /// but still has to be demoted.
+    /// Whether it is down and has not answered `INFO` at least [`PROBATION`] later. A former master that only rejects
+    /// `PING` is also marked as down, but must still be demoted.
     pub(crate) fn is_unresponsive(&self) -> bool {
         let has_spoken = |since| {
             self.informed
@@ -183,22 +191,22 @@ impl Node {
         self.down.is_some_and(|since| !has_spoken(since))
     }
 
-    /// Whether it reads its disk, and kept no append-only file there.
+    /// Whether it is loading from disk and had no AOF before its restart.
     pub(crate) fn reads_snapshot(&self) -> bool {
         self.info.loads_from_disk() && !self.last_holdings().logs
     }
 
-    /// The last INFO in which it said what it has.
+    /// The last `INFO` that showed how much data it has.
     pub(crate) fn last_holdings(&self) -> &Info {
         self.before_restart.as_deref().unwrap_or(&self.info)
     }
 
-    /// Whether it takes writes, as far as it said.
+    /// Whether its last `INFO` reported the role of master.
     pub(crate) fn is_master(&self) -> bool {
         self.info.role == Role::Master
     }
 
-    /// Seconds since it last heard its master.
+    /// The seconds since it last heard from its master.
     pub(crate) fn unheard_seconds(&self) -> u64 {
         let up = self.info.role.is_in_touch();
         if up {
@@ -208,18 +216,18 @@ impl Node {
         }
     }
 
-    /// Whether `master` serves it, be it with a first copy.
+    /// Whether it replicates from `master`, or is receiving a full sync from it.
     pub(crate) fn is_served_by(&self, master: SocketAddr) -> bool {
         self.replicates(master) || (self.info.role.follows(master) && self.info.copying)
     }
 
-    /// Whether it is in touch with `master`.
+    /// Whether it follows `master` and its replication link is up.
     pub(crate) fn replicates(&self, master: SocketAddr) -> bool {
         self.info.role.follows(master) && self.info.role.is_in_touch()
     }
 
-    /// Whether it follows its master by the port that does not fit. One that is in touch by TLS is left alone: that it
-    /// need not be encrypted any more is no reason to cut it.
+    /// Whether it replicates from the wrong port for the group's TLS stage. A working TLS link is never wrong: that
+    /// encryption is no longer needed is no reason to interrupt it.
     pub(crate) fn follows_wrong_port(&self, encrypts: bool) -> bool {
         let Role::Replica { link_up, .. } = self.info.role else {
             return false;
@@ -227,7 +235,7 @@ impl Node {
         self.follows_by_tls != encrypts && (encrypts || !link_up)
     }
 
-    /// When it is next to be attended to.
+    /// The next deadline for this server.
     pub(crate) fn deadline(&self, patience: Patience) -> Option<Time> {
         let silence = self.link.silence_counts(self.allowance(patience));
         let silence = self.suspected().and(silence);
@@ -236,21 +244,21 @@ impl Node {
         earliest([self.link.deadline(), silence, next_info, next_cut])
     }
 
-    // --- what it says ---
+    // --- INFO ---
 
-    /// It is next asked for INFO then.
+    /// Schedules the next `INFO` request.
     pub(crate) fn refresh_at(&mut self, time: Time) {
         self.next_info = time;
     }
 
-    /// Something has changed: its last INFO, and any that is on its way, count no more. It is asked again at once.
+    /// Invalidates its last `INFO` and any reply in flight, and schedules a new request for `now`.
     fn invalidate(&mut self, now: Time) {
         self.informed = None;
         self.next_info = now;
         self.link.ignore_pending(Purpose::is_info);
     }
 
-    /// Returns what it said before.
+    /// Stores a new `INFO`, and returns the previous one.
     fn replace_info(&mut self, info: Info) -> Info {
         let earlier = self.before_restart.take();
         let last = || earlier.unwrap_or_else(|| Box::new(self.info.clone()));
@@ -258,7 +266,7 @@ impl Node {
         std::mem::replace(&mut self.info, info)
     }
 
-    /// Takes its answer to INFO.
+    /// Updates the observed state from an `INFO` reply.
     fn record_info(&mut self, info: Info, group: Context<'_>) -> Update {
         let (now, master, is_aside) = (group.now, group.master, group.is_aside);
         let is_master = master == Some(self.address);
@@ -299,7 +307,8 @@ impl Node {
         if is_new {
             self.lacks = (!is_master).then(Lack::default);
         }
-        // It may have followed the master and been promoted since it was found astray.
+        // A new replication ID means that it may have followed the master and been promoted since it was last seen, so
+        // the wait before repointing starts again.
         if self.is_master() && known.lineage.now != self.info.lineage.now {
             self.stray = None;
         }
@@ -317,7 +326,8 @@ impl Node {
         if has_touched && !self.follows_wrong_port(group.tls.by_group) {
             self.stray = None;
         }
-        // A leader sets only nodes aside that have kept what they confirmed; a former master may be one of them.
+        // A leader sets aside only servers that still have every write that they confirmed. That can include a former
+        // master, which stays marked as one.
         if has_touched || (is_aside && self.data_state != DataState::Former) {
             self.data_state = DataState::Whole;
         }
@@ -329,14 +339,16 @@ impl Node {
         }
     }
 
-    /// Nobody said which process became master here: the one that answers first is taken for it.
+    /// Forgets the run ID, when it is unknown which process was promoted. The next process to answer is accepted as the
+    /// master.
     pub(crate) fn forget_process(&mut self) {
         self.info.forget_process();
     }
 
-    // --- whether it lives ---
+    // --- liveness ---
 
-    /// Its connection was lost; `stood` if we had been let in. Returns whether the node itself closed one that stood.
+    /// Handles a lost link. `stood` is whether the login had succeeded. Returns whether the server itself closed such a
+    /// link.
     pub(crate) fn link_lost(&mut self, now: Time, stood: bool, error: LinkError) -> bool {
         self.invalidate(now);
         self.pointing = false;
@@ -346,15 +358,17 @@ impl Node {
         stood && self.contact == Contact::Ended
     }
 
-    /// It rejected a connection because it is at `maxclients`, which is a sign of life.
+    /// Records that it rejected a connection because it is at `maxclients`, which is a sign of life.
     fn mark_saturated(&mut self) {
         self.is_saturated = true;
         self.link.end_silence();
         self.vetoes.reset();
     }
 
-    /// It answered PING; returns whether that shows life. Replacing a master with a full disk would only move its clients to the
-    /// next disk, so its agent requests a switchover when a replica has room.
+    /// Records a reply to `PING`, and returns whether it is a sign of life.
+    ///
+    /// `MISCONF` counts as one. Replacing a master with a full disk would only fill the next disk, so its agent
+    /// requests a switchover when a replica has room.
     fn record_pong(&mut self, now: Time, reply: &Frame) -> bool {
         let error = reply.as_error();
         self.is_full = error.is_some_and(|text| text.starts_with(b"MISCONF"));
@@ -365,13 +379,14 @@ impl Node {
         }
     }
 
-    /// It showed life, and is not the master. It is back with that, so that a leader waits for its INFO.
+    /// Records a sign of life from a replica. It counts as up again immediately, so that a leader waits for its `INFO`.
     fn replica_answered(&mut self) {
         self.latency.reset();
         self.contact = Contact::Usual;
     }
 
-    /// Marks it down or back; `role_lost` if it is the master and has lost its role. Returns whether that is a change.
+    /// Marks it as down or up, and returns whether that changed. `role_lost` is whether it is the master and has lost
+    /// its role.
     pub(crate) fn judge(
         &mut self,
         now: Time,
@@ -380,42 +395,42 @@ impl Node {
         role_lost: bool,
     ) -> bool {
         let was_down = self.down.is_some();
-        // That a process is gone is evidence only against the master, and against a node that is down already.
+        // A process that is gone counts only against the master, or against a server that is already down.
         let contact = Some(self.contact).filter(|_| is_master || was_down);
         let silent = self.link.is_silent(now, self.allowance(patience));
         let evidence = Evidence::of(role_lost, silent, contact.unwrap_or_default());
-        // That it is gone does not replace the evidence that needs no witness, if it was found down by that.
+        // Keep silence or a lost role as the evidence, because those need no confirmation from the replicas.
         let was_certain = was_down && !self.evidence.may_become_silence();
         let weaker = was_certain && evidence.is_some_and(Evidence::may_become_silence);
         self.evidence = evidence.filter(|_| !weaker).unwrap_or(self.evidence);
-        // A master is back only once it has answered INFO: it may be another process than before.
+        // A master is up again only once it has answered `INFO`, because it may have restarted.
         let stays_down = was_down && is_master && self.informed.is_none() && !self.is_saturated;
         self.is_saturated &= evidence.is_none();
         mark(&mut self.down, now, evidence.is_some() || stays_down).is_some()
     }
 
-    // --- what it is told ---
+    // --- repointing ---
 
-    /// Notes whether it follows the wrong master now.
+    /// Records whether it needs repointing.
     pub(crate) fn mark_stray(&mut self, now: Time, strays: bool) {
         self.stray = strays.then(|| self.stray.unwrap_or(now));
     }
 
-    /// It was told to follow the master. A former master's clients are cut off once more at `second_cut`.
+    /// Records that it was sent `REPLICAOF`. A former master's clients are disconnected again at `second_cut`.
     pub(crate) fn pointed(&mut self, second_cut: Option<Time>) {
         self.pointing = true;
         self.stray = None;
         self.next_cut = second_cut.or(self.next_cut);
     }
 
-    /// It refused to follow the master. It is told again after its next INFO, which is asked for at `retry`.
+    /// Records that it rejected `REPLICAOF`. The next attempt follows the `INFO` that is requested at `retry`.
     pub(crate) fn refused_to_follow(&mut self, retry: Time) {
         self.invalidate(retry);
         self.pointing = false;
     }
 }
 
-/// All data nodes, by their addresses.
+/// All data servers, by address.
 #[derive(Debug, Default)]
 pub(crate) struct Nodes(BTreeMap<SocketAddr, Node>);
 
@@ -436,7 +451,7 @@ impl Nodes {
         self.0.values_mut()
     }
 
-    /// The addresses of those that are meant.
+    /// The addresses of the servers that match a predicate.
     pub(crate) fn select(&self, is_meant: impl Fn(&Node) -> bool) -> Vec<SocketAddr> {
         self.values()
             .filter(|node| is_meant(node))
@@ -444,7 +459,7 @@ impl Nodes {
             .collect()
     }
 
-    /// Keeps exactly the `wanted` ones. Returns the connections of the others.
+    /// Keeps exactly the `wanted` servers. Returns the links of those that were removed.
     pub(crate) fn sync(&mut self, now: Time, wanted: BTreeSet<SocketAddr>) -> Vec<LinkId> {
         let gone = self.0.extract_if(.., |at, _| !wanted.contains(at));
         let gone = gone.filter_map(|(_, node)| node.link.id()).collect();
@@ -454,8 +469,8 @@ impl Nodes {
         gone
     }
 
-    /// There is a first sign of the master's end. If it died, the replicas that it served until now can tell. They are noted now,
-    /// because one may report its link down before this Duke tries to reconnect and is refused.
+    /// At the first sign of the master's exit, records which replicas were connected to it and can therefore confirm
+    /// the exit. This cannot wait: a replica may report its link as down before this Duke's reconnect is refused.
     pub(crate) fn call_witnesses(&mut self, master: SocketAddr) {
         for node in self.values_mut() {
             node.testimony = if node.is_served_by(master) {
@@ -466,7 +481,8 @@ impl Nodes {
         }
     }
 
-    /// The process with this run id has exited. Returns whether that is the master's, and the first sign of its end.
+    /// Records that the process `run_id` has exited. Returns whether it is the master's, and this is the first sign of
+    /// its exit.
     pub(crate) fn note_exit(&mut self, master: SocketAddr, run_id: &str) -> bool {
         let is_it = |node: &&mut Node| !run_id.is_empty() && node.info.run_id == run_id;
         let Some(node) = self.get_mut(&master).filter(is_it) else {
@@ -477,8 +493,8 @@ impl Nodes {
         before == Contact::Usual
     }
 
-    /// If the master has just been found gone, has all nodes asked anew and returns true: what the witnesses said before
-    /// that tells nothing.
+    /// If the master has just been found gone, requests new `INFO` from all servers and returns `true`. Earlier replies
+    /// cannot confirm the exit.
     pub(crate) fn question_witnesses(&mut self, now: Time, master: SocketAddr) -> bool {
         let master_node = self.get_mut(&master);
         if !master_node.is_some_and(|node| node.contact.ask(now)) {
@@ -493,7 +509,7 @@ impl Nodes {
         true
     }
 
-    /// Those whose clients are to be cut off once more now.
+    /// Returns the former masters whose clients are due to be disconnected a second time.
     pub(crate) fn take_due_cuts(&mut self, now: Time) -> Vec<SocketAddr> {
         let connected = self.values_mut().filter(|node| node.link.up().is_some());
         let due = connected
@@ -501,7 +517,8 @@ impl Nodes {
         due.collect()
     }
 
-    /// `new` is the master in place of `old`, which may have `restarted`. Forgets what was about the old one.
+    /// Records that `new` has replaced `old` as master, and resets the observations that concerned `old`. `restarted`
+    /// is whether `old` had lost its role, as after a restart.
     pub(crate) fn switch(
         &mut self,
         now: Time,

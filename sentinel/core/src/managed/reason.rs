@@ -1,6 +1,7 @@
-//! Why there is no master now, or nobody takes its place: in words for people.
+//! Explains why the group has no master, why no failover is happening, or why this Duke cannot take part in one.
 //!
-//! Looks only, and at what the decisions themselves go by.
+//! The text is the `reason` field of `DUKE STATUS`. It is derived from the same state and functions as the decisions,
+//! so that it stays consistent with them. This module changes no state.
 
 use std::net::SocketAddr;
 
@@ -9,15 +10,14 @@ use crate::{
     managed::{Managed, node::Node},
 };
 
-/// So many nodes are spoken of one by one.
+/// The most servers that a reason lists individually.
 const TOLD_MAX: usize = 8;
 /// The reason when only a request is missing for a failover.
 pub(super) const AWAITS_REQUEST: &str =
     "the master is down and automatic failover is off: request a switchover";
 
 impl Managed {
-    /// Why there is no master or no promotion now, or what keeps this Duke from taking part in one; nothing, if
-    /// all is well or a promotion is under way.
+    /// What currently prevents a failover, or this Duke's participation in one. Empty if nothing does.
     pub(crate) fn reason(&self) -> String {
         let durable = &self.durable;
         if durable.roster.members().is_empty() {
@@ -82,7 +82,7 @@ impl Managed {
         }
     }
 
-    /// Why nobody takes the place of a master that is down.
+    /// Explains for each server why it cannot replace the failed master.
     pub(crate) fn nobody_fit(&self) -> String {
         let Some(master) = self.durable.master else {
             return String::new();
@@ -116,7 +116,7 @@ impl Managed {
         format!("no server can be promoted: {}", told.join("; "))
     }
 
-    /// Why this node does not become master; `best` has the best claim.
+    /// Why this server is not promoted. `best` is the highest-ranked candidate.
     fn hindrance(
         &self,
         node: &Node,

@@ -1,8 +1,14 @@
-//! One client's connection: who it is, what it may do, what it subscribed to.
+//! The state of each client connection: its identity, permissions and subscriptions.
 //!
-//! Four kinds of clients: anybody may discover the master, or whoever knows a client's password; a data node's agent may
-//! tell that its server has exited, or ask that the master be moved away from it; another Duke may vote and say hello, too; the
-//! operator may do everything.
+//! There are four [levels of access](Right), and each includes the ones before it:
+//!
+//! - Any client can discover the master. It needs a password only if client passwords are configured.
+//! - A server's agent can report on its server, and request a switchover away from it.
+//! - Another Duke can request votes and send hellos.
+//! - The operator can run every command.
+//!
+//! Clients and the operator authenticate with `AUTH`, and Dukes and agents by challenge and response. The external port
+//! grants only discovery.
 
 pub(crate) mod stranger;
 
@@ -17,12 +23,12 @@ use crate::{
     session::{ClientInfo, WRONG_PASSWORD},
 };
 
-/// What a client has proved to be.
+/// A client's level of access.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub(crate) enum Right {
-    /// Anybody.
+    /// Any client.
     Discover,
-    /// The agent beside a data node.
+    /// A data server's agent.
     Agent,
     /// Another Duke.
     Peer,
@@ -30,12 +36,12 @@ pub(crate) enum Right {
     Admin,
 }
 
-/// How a client's connection is made.
+/// The transport of a client's connection.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Transport {
-    /// Everybody on the way can read it.
+    /// Unencrypted TCP.
     Plain,
-    /// By TLS.
+    /// TLS.
     Tls,
 }
 
@@ -43,7 +49,7 @@ pub(crate) enum Transport {
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) struct Audience {
     pub(crate) transport: Transport,
-    /// They connected to the external port.
+    /// Whether they connected to the external port.
     pub(crate) is_external: bool,
 }
 
@@ -73,7 +79,7 @@ impl Audience {
     }
 }
 
-/// One client.
+/// One client connection.
 #[derive(Debug)]
 pub(crate) struct Session {
     pub(crate) id: ClientId,
@@ -81,11 +87,11 @@ pub(crate) struct Session {
     pub(crate) audience: Audience,
     right: Right,
     pub(crate) user: &'static str,
-    /// It gave a client's password, or joined before one was asked for.
+    /// Whether it sent a valid password, or connected before one was required.
     is_admitted: bool,
-    /// Which other Duke it has proved to be.
+    /// The ID of the Duke as which it has authenticated.
     pub(crate) peer: Option<String>,
-    /// The challenge that it has yet to answer.
+    /// The challenge that it has not answered yet.
     exchange: Option<Exchange>,
 }
 
@@ -108,17 +114,17 @@ impl Session {
         }
     }
 
-    /// It was sent a challenge, which replaces any earlier one.
+    /// Stores a new challenge, which replaces any earlier one.
     pub(crate) fn challenge(&mut self, exchange: Exchange) {
         self.exchange = Some(exchange);
     }
 
-    /// Takes the open challenge: each is good for one attempt.
+    /// Removes and returns the pending challenge, so that each allows only one attempt.
     pub(crate) fn take_challenge(&mut self) -> Option<Exchange> {
         self.exchange.take()
     }
 
-    /// It answered this challenge rightly.
+    /// Grants the access that a successful proof establishes.
     pub(crate) fn accept_proof(&mut self, exchange: Exchange) {
         self.user = exchange.user.name();
         (self.right, self.peer) = match exchange.user {
@@ -140,19 +146,19 @@ impl Managed {
             .map_or(Right::Discover, |session| session.right)
     }
 
-    /// Whether a client proved that it is one of the group.
+    /// Whether a client has authenticated as an agent, a Duke or the operator.
     pub(crate) fn is_privileged(&self, client: ClientId) -> bool {
         self.right(client) > Right::Discover
     }
 
-    /// Whether a client has yet to log in before it is told anything.
+    /// Whether a client must authenticate before it can run other commands.
     pub(crate) fn must_log_in(&self, client: ClientId) -> bool {
         let session = self.sessions.get(&client);
         let is_known = session.is_some_and(|it| it.is_admitted || it.right > Right::Discover);
         self.passwords.are_asked_of_clients() && !is_known
     }
 
-    /// `AUTH [user] password`: the operator, or a client. Dukes and agents prove that they know theirs instead.
+    /// `AUTH [user] password`, for the operator and for clients. Dukes and agents use `DUKE PROVE` instead.
     pub(crate) fn authenticate(&mut self, client: ClientId, user: &str, password: &[u8]) -> Frame {
         let accepted = self.passwords.admin.accepted(self.now);
         let knows = accepted
@@ -169,7 +175,7 @@ impl Managed {
         Frame::ok()
     }
 
-    /// The answer to a login that failed.
+    /// Counts a failed login, and returns its error reply.
     pub(crate) fn refuse_login(&mut self, client: ClientId, why: &'static str) -> Frame {
         let from = self.session(client).info.address;
         self.strangers.fail_to_log_in(self.now, from, why);
@@ -177,7 +183,7 @@ impl Managed {
     }
 }
 
-/// Compares in a time that does not depend on where they differ.
+/// Compares two passwords in a time that does not depend on where they differ.
 fn same(left: &[u8], right: &[u8]) -> bool {
     let difference = left
         .iter()

@@ -1,8 +1,8 @@
-//! The configuration file: sentinel.conf's directives that a closed group needs, and those that
-//! begin with `duke`.
+//! The configuration file of managed mode: the directives of `sentinel.conf` that apply to it, and Duke's own, which
+//! start with `duke`.
 //!
-//! Parses text to [`Settings`] and prints them back; touches no file. The operator renders with the
-//! same types, so that what it writes is what Duke reads.
+//! This module converts between text and [`Settings`], and performs no I/O. An unknown or invalid directive is an
+//! error. The operator renders the file from the same types, so Duke can always parse what the operator writes.
 
 use std::{
     net::{IpAddr, Ipv4Addr},
@@ -17,7 +17,7 @@ pub use crate::group::hostnames::{HOSTNAMES, Hostnames};
 pub use crate::sentinel_conf::directive::PORT;
 use crate::time::millis;
 
-/// The port of the agent beside a data node.
+/// The port of a data server's agent.
 pub const AGENT_PORT: u16 = 26381;
 /// The option of `SENTINEL SET` for [`MasterSettings::witnesses`], and the field in the reply to `DUKE STATUS`.
 pub const WITNESSES: &str = "witnesses";
@@ -38,49 +38,50 @@ pub struct Settings {
     pub automatic_failover: bool,
     /// Whether the servers are one shard of a cluster, `duke cluster yes|no`.
     pub cluster: bool,
-    /// The port for clients, operator and other Dukes.
+    /// The port for clients, the operator and other Dukes.
     pub port: u16,
-    /// The addresses to listen on; all of IPv4 unless given.
+    /// The addresses to listen on. Defaults to all IPv4 addresses.
     pub bind: Vec<IpAddr>,
-    /// The file that keeps what must survive a restart.
+    /// The path of the state file.
     pub state: PathBuf,
-    /// The folder with one password per file.
+    /// The directory with each user's password file.
     pub users: PathBuf,
-    /// A port that listens only while this Duke has memory of its group.
+    /// The HTTP port for `/ready`, which succeeds once this Duke has its election state.
     pub ready_port: Option<u16>,
-    /// A port that tells anybody who asks by HTTP how this Duke is doing.
+    /// The HTTP port for `/metrics`.
     pub metrics_port: Option<u16>,
     /// A discovery-only port that returns external addresses, `duke external-port PORT`.
     pub external_port: Option<u16>,
-    /// Clients served at a time.
+    /// The most simultaneous clients, `maxclients`.
     pub clients_max: usize,
-    /// The address other Dukes and clients are told.
+    /// The value of `sentinel announce-ip`. Managed mode accepts it, but announces the address in the roster.
     pub announce_ip: Option<IpAddr>,
-    /// TLS, where it is to be spoken.
+    /// The TLS configuration, if any.
     pub tls: Option<TlsSettings>,
     /// Settings of the monitored master.
     pub master: MasterSettings,
 }
 
-/// Where TLS is set up, `duke tls FILE PORT`.
+/// The TLS configuration, `duke tls FILE PORT`.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct TlsSettings {
-    /// A file of `tls-*` directives as in sentinel.conf. While it is not there nothing is encrypted.
+    /// A file of `tls-*` directives as in `sentinel.conf`. TLS is off if it does not exist when Duke starts.
     pub file: PathBuf,
-    /// The port on which data servers speak TLS, the same on all of them. Elsewhere a server is known by its plain
-    /// port.
+    /// The TLS port of the data servers, which is the same on all of them. A server is still identified by its
+    /// plaintext port.
     pub node_port: u16,
 }
 
-/// How far a group that speaks TLS relies on it.
+/// The stages in which a running group moves to TLS.
 #[derive(Clone, Copy, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]
 pub enum Encryption {
-    /// Clients may use it. Dukes and data servers talk to each other in clear, since not all of them speak it yet.
+    /// Clients may use TLS. Dukes and data servers connect to each other in plaintext, because some may not support it
+    /// yet.
     #[default]
     Offered,
-    /// Dukes and data servers use it among themselves, too.
+    /// Dukes and data servers also use TLS between themselves.
     Links,
-    /// And who comes without it is not served. That includes other Dukes and agents.
+    /// Duke also rejects plaintext clients, including other Dukes and agents.
     Required,
 }
 
@@ -106,14 +107,15 @@ impl Encryption {
     }
 }
 
-/// What becomes of writes at a master that is cut off, and so may have been replaced. The agent beside the master asks
-/// for it.
+/// What happens to writes on a master that is partitioned, and so may have been replaced. The master's agent reads this
+/// setting from the Dukes and enforces it.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub enum Durability {
-    /// It takes them.
+    /// The master continues to accept writes.
     #[default]
     Async,
-    /// They wait after a moment. And no replica that is far behind becomes master while a better one is out of reach.
+    /// The master's writes are paused shortly after the partition starts. A failover also does not promote a replica
+    /// that is far behind while a better one is unreachable.
     Bounded,
 }
 
@@ -135,18 +137,20 @@ impl Durability {
 /// What `SENTINEL SET` can change on a running Duke.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct MasterSettings {
-    /// Silence longer than this is down. A master that has long answered at once is missed up to a quarter sooner.
+    /// How long a server or Duke may be silent before it is marked as down. A master that has consistently answered
+    /// quickly is marked sooner, by up to a quarter or 300 ms, whichever is more.
     pub down_after: Duration,
-    /// The longest a failover may take before it is given up.
+    /// Bounds several waits: for a busy master, for an unreachable server that may have more data, and for a replica to
+    /// catch up or sync.
     pub failover_timeout: Duration,
-    /// How many replicas are re-pointed at the same time.
+    /// How many replicas may be repointed and sync at the same time.
     pub parallel_syncs: u32,
-    /// How far the group relies on TLS; without meaning where none is spoken.
+    /// The TLS stage. Ignored without a TLS configuration.
     pub encryption: Encryption,
-    /// What a master that is cut off does with writes.
+    /// What a partitioned master does with writes.
     pub durability: Durability,
-    /// How many data nodes have to be heard before one of them takes a lost master's place, so that no write is lost that a
-    /// majority of them had confirmed (`WAIT`): all nodes but half of them, rounded down. 0 where nobody relies on that.
+    /// How many servers a failover must consult so that it loses no write that a majority of them confirmed (`WAIT`).
+    /// For `n` servers this is `n - n / 2`, with integer division. 0 disables the check.
     pub witnesses: u32,
 }
 
@@ -163,33 +167,33 @@ impl Default for MasterSettings {
     }
 }
 
-/// A line that cannot be obeyed.
+/// An invalid configuration.
 #[derive(Clone, Debug, Eq, Error, PartialEq)]
 pub enum SettingsError {
-    /// One line is wrong.
+    /// One line is invalid.
     #[error("line {line}: '{text}': {reason}")]
     Line {
         /// Its number, from 1.
         line: usize,
         /// The line.
         text: String,
-        /// What is wrong and what to do.
+        /// What is wrong, and how to fix it.
         reason: String,
     },
-    /// A directive that must be there is not.
+    /// A required directive is missing.
     #[error("the configuration has no '{directive}': add the line '{example}'")]
     Missing {
         /// The directive.
         directive: &'static str,
-        /// A line that would do.
+        /// An example of a valid line.
         example: &'static str,
     },
 }
 
-/// Reads a configuration. Of a directive that stands twice the later one counts.
+/// Parses a configuration. If a directive is repeated, the last one applies, except that aliases accumulate.
 ///
 /// # Errors
-/// The first line that cannot be obeyed, or a directive that is missing.
+/// An invalid line, or a missing directive.
 pub fn parse(text: &str) -> Result<Settings, SettingsError> {
     let mut group = None;
     let mut settings = Settings {
@@ -281,7 +285,7 @@ fn read_line(words: &[&str], settings: &mut Settings) -> Result<Line, String> {
                 .collect::<Result<_, _>>()?;
         }
         (["maxclients", _], [_, value]) => settings.clients_max = number(value)?,
-        // The shell needs no working directory: every path in a closed group's file is absolute.
+        // Ignored: managed mode needs no working directory, because its configuration uses absolute paths.
         (["dir", _], _) => {}
         (["duke", "group", _], [_, _, name]) => return Ok(Line::Group((*name).to_owned())),
         (["duke", "alias", _], [_, _, name]) => add_alias(&mut settings.aliases, name)?,
@@ -332,10 +336,10 @@ fn add_alias(aliases: &mut Vec<String>, name: &str) -> Result<(), String> {
     Ok(())
 }
 
-/// Changes one setting of the master, by the name `SENTINEL SET` gives it.
+/// Changes one setting of the master, by its name in `SENTINEL SET`.
 ///
 /// # Errors
-/// What is wrong with the option or its value.
+/// A message if the option is unknown or its value is invalid.
 pub fn set(settings: &mut MasterSettings, option: &str, value: &str) -> Result<(), String> {
     let positive = || match value.parse::<u32>() {
         Ok(number) if number > 0 => Ok(number),
@@ -427,7 +431,7 @@ impl Settings {
 }
 
 impl MasterSettings {
-    /// Option and value as `SENTINEL SET` takes them.
+    /// The timeouts and `parallel-syncs`, as options and values of `SENTINEL SET`.
     #[must_use]
     pub fn pairs(&self) -> [(&'static str, u64); 3] {
         [
@@ -437,7 +441,7 @@ impl MasterSettings {
         ]
     }
 
-    /// The same and what else is not as usual, as text.
+    /// [`MasterSettings::pairs`] as text, followed by the other settings that differ from their defaults.
     pub(crate) fn words(&self) -> impl Iterator<Item = (&'static str, String)> + use<> {
         let numbers = self
             .pairs()

@@ -1,12 +1,13 @@
 //! Cluster mode: everything that differs when the group is one shard of a Redis or Valkey cluster.
 //!
-//! Elections, selection and switchovers are the same as in any managed group. This module translates in both directions: it reports
-//! a server's state as if `REPLICAOF` had produced it, and sends cluster commands where the group would send `REPLICAOF`.
+//! Elections, selection and switchovers are the same as in any managed group, but servers in Cluster mode reject
+//! `REPLICAOF`. This module translates in both directions: it reports a server's state as if `REPLICAOF` had produced
+//! it, and sends cluster commands where the group would send `REPLICAOF`.
 //!
 //! | Role | In Cluster mode |
 //! |---|---|
 //! | Master | `CLUSTER FAILOVER TAKEOVER`, with the shard's slots |
-//! | Replica of nothing | An invalid replication [`login`]. A master also pauses writes |
+//! | Replica without a master | An invalid replication [`login`]. A master also pauses writes |
 //! | Replica of the master | Gossip or the server's agent sets the master. A Duke only restores the login |
 
 mod cluster_view;
@@ -82,7 +83,7 @@ impl Managed {
 
     // --- what servers report ---
 
-    /// Asks a server for what its `INFO` lacks in Cluster mode. `INFO` must follow at once.
+    /// Requests the state that `INFO` lacks in Cluster mode. `INFO` must follow immediately.
     pub(super) fn request_cluster_state(&mut self, address: SocketAddr) {
         if self.shard.is_some() {
             self.ask_node(address, Purpose::ClusterView, &["CLUSTER", "NODES"]);
@@ -164,9 +165,10 @@ impl Managed {
         fields.add("awaits-bootstrap", candidate.unwrap_or_default());
     }
 
-    // --- what servers are told ---
+    // --- commands to servers ---
 
-    /// Promotes or detaches a server for a leader, in place of `REPLICAOF role`. A leader that gets no reply gives up in time.
+    /// Promotes or detaches a server for a leader, in place of `REPLICAOF role`. If that is not possible, nothing is
+    /// sent and the leader times out.
     pub(super) fn give_cluster_role(
         &mut self,
         address: SocketAddr,
@@ -228,8 +230,8 @@ impl Managed {
         }
     }
 
-    /// Restores the login of the master and its connected replicas. One of them still has a Duke's if the operator promoted it, or
-    /// if it connected while it was being detached.
+    /// Restores the replication login of the master and its connected replicas. A server still has the invalid login if
+    /// the operator promoted it, or if it connected while it was being detached.
     pub(super) fn restore_logins(&mut self, master: SocketAddr) {
         if self.shard.is_none() {
             return;

@@ -1,4 +1,7 @@
-//! What a Duke holds true, for whoever watches it: the simulator's invariants, metrics. Read only.
+//! A read-only snapshot of a Duke's election state and its view of the master.
+//!
+//! The simulator checks its invariants against this, such as that an epoch has at most one leader, without access to
+//! the engine's internals.
 
 pub(super) mod metrics;
 
@@ -9,39 +12,39 @@ use crate::{
     managed::Managed,
 };
 
-/// A Duke's beliefs and intentions at one moment; what it remembers may not be durable yet.
+/// A Duke's state at one moment. It may include changes that are not durable yet.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct View<'a> {
-    /// Its name.
+    /// This Duke's ID.
     pub id: &'a str,
-    /// Whether it knows its group's past.
+    /// Whether it has its election state.
     pub memory: bool,
-    /// Who belongs to the group; nothing of an open one.
+    /// The group's Dukes and data servers. `None` in standalone mode.
     pub roster: Option<&'a Roster>,
-    /// How often the group was seeded.
+    /// The number of times the operator has bootstrapped the group.
     pub generation: u64,
-    /// The highest epoch it has heard of.
+    /// The highest epoch that it has accepted.
     pub current_epoch: u64,
     /// The epoch in which the master was chosen.
     pub config_epoch: u64,
-    /// The last epoch it voted in.
+    /// The last epoch in which it voted.
     pub leader_epoch: u64,
-    /// For whom; empty if that is not known.
+    /// The ID of the Duke that received that vote. Empty if unknown.
     pub leader: &'a str,
     /// The master.
     pub master: Option<SocketAddr>,
-    /// Whether this Duke finds the master down.
+    /// Whether this Duke considers the master down.
     pub master_down: bool,
-    /// The epoch in which it was elected and is replacing the master.
+    /// The epoch in which it was elected leader, while it is replacing the master.
     pub leads: Option<u64>,
-    /// The node it chose to become master, until that is confirmed or given up.
+    /// The server that it selected for promotion, until the promotion is confirmed or abandoned.
     pub target: Option<SocketAddr>,
-    /// Whether it finds nobody fit to take the place of a master that is down.
+    /// Whether the master is down and this Duke has found no server that can be promoted.
     pub nobody_fit: bool,
 }
 
 impl Managed {
-    /// What this Duke holds true now.
+    /// Returns a snapshot of the current state.
     pub(crate) fn view(&self) -> View<'_> {
         let durable = &self.durable;
         let leads = self.master_change.leads();

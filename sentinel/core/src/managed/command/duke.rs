@@ -1,4 +1,9 @@
-//! `DUKE`: what the operator and the agents tell a closed group, and what Dukes ask each other.
+//! The `DUKE` command, through which the operator configures the group, agents report on their servers, and Dukes
+//! recover their election state from each other. `docs/duke/protocol.md` lists the subcommands.
+//!
+//! Each subcommand requires a [`Right`], and none is available on the external port. Membership lists and bootstraps
+//! carry a version or generation, and an outdated one is rejected with `STALE`. A delayed or repeated command therefore
+//! cannot undo a newer one.
 
 use std::{
     collections::BTreeSet,
@@ -26,7 +31,7 @@ use crate::{
     words::{Words, no_permission, shortened, wrong_arity, yes_no},
 };
 
-/// Dukes and data nodes a group may have.
+/// The most words in a command that lists Dukes or servers, which bounds the size of a group.
 const GROUP_MAX: usize = 256;
 
 impl Managed {
@@ -58,7 +63,8 @@ impl Managed {
             ("group", 3) if words.lower(2) == CONFIRMATIONS => self.report_group(true),
             ("handover", 4 | 6) => self.order_handover(words),
             ("nodes", 4..) => self.take_nodes(words),
-            // Two passwords while they are changed step by step, and two before if that was broken off.
+            // Up to four proofs: two passwords during a rotation, and the two previous ones if a rotation was
+            // interrupted.
             ("prove", 3..=6) => self.take_proof(client, words),
             ("recover", 3) => self.tell_past(words),
             ("roster", 6..) => self.take_dukes(words),
@@ -78,8 +84,8 @@ impl Managed {
         }
     }
 
-    /// `DUKE ROSTER generation version quorum id@ip:port …`: all Dukes; the version is one more than that of the list
-    /// from which this one was made.
+    /// `DUKE ROSTER generation version quorum id@ip:port …`: sets the list of Dukes. The version is one higher than
+    /// that of the list from which it was derived.
     fn take_dukes(&mut self, words: Words<'_>) -> Frame {
         let numbers = [2, 3].map(|index| words.text(index).parse::<u64>().ok());
         let [Some(generation), Some(number)] = numbers else {
@@ -112,7 +118,7 @@ impl Managed {
         match taken {
             Ok(None) => unsaved.settle(),
             Ok(Some(epoch)) => {
-                // Votes for this Duke are those of the list before.
+                // Any votes for this Duke were cast under the previous roster.
                 self.yield_to_another();
                 self.take_roster(epoch, unsaved);
             }
@@ -124,7 +130,7 @@ impl Managed {
         Frame::ok()
     }
 
-    /// `DUKE NODES version ip:port …`: all data nodes of record.
+    /// `DUKE NODES version ip:port …`: sets the list of data servers.
     fn take_nodes(&mut self, words: Words<'_>) -> Frame {
         let Ok(version) = words.text(2).parse() else {
             return Frame::error("ERR the version must be a number");
@@ -164,8 +170,8 @@ impl Managed {
         Frame::ok()
     }
 
-    /// `DUKE FORGET id` or `DUKE FORGET ip:port`: the next version of its list is the present one without this Duke or
-    /// data node. All Dukes are to be told.
+    /// `DUKE FORGET id` or `DUKE FORGET ip:port`: creates the next version of the list, without this member or server.
+    /// It must be sent to every Duke.
     fn forget(&mut self, words: Words<'_>) -> Frame {
         let roster = &self.durable.roster;
         let word = words.text(2);
@@ -190,9 +196,10 @@ impl Managed {
         self.offer_dukes(next, members, quorum)
     }
 
-    /// `DUKE SEED generation ip port epoch quorum id@ip:port …`: gives a group its beginning, or another one in a
-    /// higher generation, whatever the Dukes remember: its master, and all its Dukes, of which no majority needs
-    /// to have belonged to it before.
+    /// `DUKE SEED generation ip port epoch quorum id@ip:port …`: bootstraps the group with this master and these Dukes.
+    ///
+    /// A higher generation and epoch replace the existing master and roster. Unlike `DUKE ROSTER`, this needs no
+    /// majority of the previous members.
     fn take_seed(&mut self, words: Words<'_>) -> Frame {
         let generation = words.text(2).parse::<u64>().ok();
         let ip = words.text(3).parse::<IpAddr>().ok();
@@ -224,7 +231,7 @@ impl Managed {
             ));
         }
         if generation.max(epoch) > epoch::HIGHEST {
-            // No later one could follow.
+            // A higher number would leave no room for later elections or bootstraps.
             let highest = epoch::HIGHEST;
             return Frame::error(format!(
                 "ERR generation and epoch must be at most {highest}"
@@ -236,7 +243,7 @@ impl Managed {
         let is_told = roster.generation == generation && roster.number > 0;
         if same {
             if !is_told {
-                // Another Duke told of this beginning before the operator did.
+                // This Duke learned of the bootstrap from a peer's hello, and still lacks the roster.
                 let begin = |state: &mut Durable| state.roster.begin(generation, members, quorum);
                 let unsaved = self.durable.change(begin);
                 self.take_roster(0, unsaved);
@@ -264,7 +271,7 @@ impl Managed {
         Frame::ok()
     }
 
-    /// `DUKE RECOVER nonce`: what this Duke remembers, for one that remembers nothing.
+    /// `DUKE RECOVER nonce`: returns this Duke's election state to a peer that has none.
     fn tell_past(&self, words: Words<'_>) -> Frame {
         let durable = &self.durable;
         let (ip, port) = address_words(durable.master);
@@ -296,10 +303,10 @@ impl Managed {
         Frame::Array(all.map(Frame::bulk).collect())
     }
 
-    /// `DUKE STATUS`: one reply with everything the operator wants to know.
+    /// `DUKE STATUS`: returns the full state, for the operator.
     fn status(&self) -> Frame {
         let durable = &self.durable;
-        // One that a failing disk does not know of may be forgotten: nobody is sent there.
+        // Omit a master that could not be written to disk. A crash would lose it, so no client may be routed there.
         let known = !self.outbox.is_failing() || self.is_durable(self.last_promotion.saved());
         let (ip, port) = address_words(durable.master.filter(|_| known));
         let roster = &durable.roster;
@@ -432,7 +439,7 @@ impl Managed {
     }
 }
 
-/// The quorum, and behind it all Dukes.
+/// Parses the quorum at index `first`, and the Dukes that follow it.
 fn read_members(words: Words<'_>, first: usize) -> Result<(u32, Members), String> {
     let quorum = words.text(first).parse::<u32>().ok();
     let Some(quorum) = quorum.filter(|quorum| *quorum > 0) else {

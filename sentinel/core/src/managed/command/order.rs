@@ -1,7 +1,8 @@
-//! Orders to move the master to another node: `SENTINEL FAILOVER`, `DUKE SWITCHOVER` and `DUKE HANDOVER`.
+//! Requests for a switchover: `SENTINEL FAILOVER`, `DUKE SWITCHOVER`, `DUKE HANDOVER` and `DUKE DISKFULL`.
 //!
-//! Decides what is answered, and whether this Duke begins. All begin the same switchover; they differ in who may
-//! ask, and in what is answered when it is under way already.
+//! This module validates a request and starts an election, so that even a requested switchover needs a majority of the
+//! Dukes. `OK` means that the switchover has started, not that it has finished. The commands differ in who may send
+//! them, in their preconditions, and in their reply when a switchover is already running.
 
 use std::net::{IpAddr, SocketAddr};
 
@@ -14,7 +15,7 @@ use crate::{
 };
 
 impl Managed {
-    /// `SENTINEL FAILOVER name [COORDINATED]`: the second form is called off if the master cannot hold writes.
+    /// `SENTINEL FAILOVER name [COORDINATED]`. A coordinated switchover is aborted if the master cannot pause writes.
     pub(super) fn order_failover(&mut self, words: Words<'_>) -> Frame {
         let cause = match (words.len(), words.lower(3).as_str()) {
             (3, _) => Cause::Order,
@@ -27,7 +28,7 @@ impl Managed {
         self.begin_order(cause, None)
     }
 
-    /// `DUKE SWITCHOVER [ip port]`: moves the master, wherever it is, and to this node if one is named.
+    /// `DUKE SWITCHOVER [ip port]`: switches away from the current master, to the given server if there is one.
     pub(super) fn order_switchover(&mut self, words: Words<'_>) -> Frame {
         match node_at(words, 2) {
             Ok(to) => self.order_move(None, to),
@@ -35,8 +36,8 @@ impl Managed {
         }
     }
 
-    /// `DUKE HANDOVER ip port [ip port]`: the same, only if the master is the first node. So programs may ask it of every Duke,
-    /// again and again, and the master moves once.
+    /// `DUKE HANDOVER ip port [ip port]`: switches over only if the first server is the master. A caller can therefore
+    /// repeat it and send it to every Duke, and the master changes only once.
     pub(super) fn order_handover(&mut self, words: Words<'_>) -> Frame {
         match (node_at(words, 2), node_at(words, 4)) {
             (Ok(from), Ok(to)) => self.order_move(from, to),
@@ -44,7 +45,7 @@ impl Managed {
         }
     }
 
-    /// `DUKE DISKFULL ip port ip port`: a handover that no person has requested, from a master that cannot write to its disk.
+    /// `DUKE DISKFULL ip port ip port`: an automatic handover from a master that cannot write to its disk.
     pub(super) fn order_move_from_full_disk(&mut self, words: Words<'_>) -> Frame {
         if !self.settings.automatic_failover {
             return Frame::error("ERR automatic failover is off: request a switchover");
@@ -68,13 +69,13 @@ impl Managed {
         }
         let target = self.master_change.target();
         if target == Some(master) {
-            // It gets its own place again: after that it may be moved.
+            // The current master is being promoted again. A switchover can start after that.
             return Frame::error("INPROG the current master is being promoted again: retry later");
         }
         if self.master_change.is_on() || self.waits_for_another() {
             return match to {
                 None => Frame::ok(),
-                // Whoever began chose by itself, perhaps.
+                // The running switchover may have a different target.
                 Some(_) => Frame::error("INPROG a switchover is already in progress: retry later"),
             };
         }
@@ -91,7 +92,7 @@ impl Managed {
         self.begin_order(Cause::Order, to)
     }
 
-    /// Why a living master is not moved to this node, in words for people; nothing, if it can be.
+    /// Why `to` cannot take over from the running master, as text for the error reply. `None` if it can.
     fn obstacle_of_heir(&self, to: SocketAddr, master: SocketAddr) -> Option<&'static str> {
         match self.nodes.get(&to) {
             None => Some("is not a server of this group"),
@@ -117,7 +118,7 @@ impl Managed {
         }
     }
 
-    /// Dukes that could take part in an election now, this one included.
+    /// The number of Dukes that could take part in an election now, including this one.
     pub(super) fn usable_dukes(&self) -> usize {
         let up = |peer: &&crate::managed::member::Peer| {
             peer.down.is_none() && peer.link.up().is_some() && peer.memory == Some(true)
@@ -127,10 +128,10 @@ impl Managed {
     }
 }
 
-/// The node whose address and port begin at this word, if there are so many.
+/// Parses the IP address and port that start at `index`. `None` if the command ends before that.
 ///
 /// # Errors
-/// What is to be written instead.
+/// An error reply that shows the correct syntax.
 fn node_at(words: Words<'_>, index: usize) -> Result<Option<SocketAddr>, String> {
     if words.len() <= index {
         return Ok(None);

@@ -1,4 +1,8 @@
-//! `SENTINEL MASTER`, `REPLICAS` and `SENTINELS`, and `DUKE GROUP`: what a closed group tells of whom.
+//! Builds the replies that describe the group: `SENTINEL MASTER`, `REPLICAS` and `SENTINELS` for clients, and
+//! `DUKE GROUP` for agents.
+//!
+//! The Sentinel replies have Redis Sentinel's fields, with the addresses that the asking client can reach. Clients of
+//! the external port receive no internal addresses.
 
 use std::net::SocketAddr;
 
@@ -52,16 +56,19 @@ impl Managed {
         if audience.is_external {
             return Some(fields.frame());
         }
-        // Agents from before `DUKE GROUP` go by these two, until their pods are replaced.
+        // Agents that predate `DUKE GROUP` rely on these two fields until their pods are replaced.
         fields.add(Durability::OPTION, settings.durability.as_str());
         let nodes: Vec<String> = self.nodes.keys().map(|it| it.ip().to_string()).collect();
         fields.add("data-nodes", nodes.join(","));
         Some(fields.frame())
     }
 
-    /// `DUKE GROUP`: the master that clients are told of, the other Dukes, the data nodes, the durability, and who says so. Five
-    /// texts, since a master's agent asks five times a second. Addresses are `ip:port`, with the plain port, between spaces.
-    /// `DUKE GROUP CONFIRMATIONS` adds the gate's count. Released agents reject a longer reply to the plain form.
+    /// `DUKE GROUP`: the master as announced to clients, the other Dukes, the servers, the durability and this Duke's
+    /// ID.
+    ///
+    /// The reply is only five strings, because a master's agent asks five times a second. Address lists are
+    /// space-separated `ip:port`, with the plaintext port. `DUKE GROUP CONFIRMATIONS` appends the number of
+    /// confirmations that the gate requires. That is a separate form because released agents reject a longer reply.
     pub(super) fn report_group(&self, with_count: bool) -> Frame {
         let texts = [
             listed(self.usable_master()),
@@ -105,7 +112,7 @@ impl Managed {
         Some(fields.frame())
     }
 
-    /// What is told of every data node.
+    /// The fields that masters and replicas have in common. `None` if this audience has no address for the server.
     fn instance<'a>(
         &self,
         audience: Audience,
@@ -138,8 +145,8 @@ impl Managed {
     }
 
     fn report_sentinel(&self, peer: &Peer) -> Frame {
-        // Clients that hear of a new one (`+sentinel`) ask who there is, and leave out for good who is not connected: it has
-        // only just come, and is as good as the others.
+        // After `+sentinel`, clients list the Dukes and permanently skip those flagged `disconnected`. A Duke that has
+        // only just joined must not get that flag.
         let is_new =
             peer.last_hello.is_none() && peer.down.is_none() && peer.link.refusal.is_none();
         let finding = peer.opinion.finding(self.now, OPINION_LIFE);

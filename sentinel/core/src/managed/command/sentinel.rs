@@ -1,4 +1,8 @@
-//! `SENTINEL`: discovery, votes, and the operator's settings.
+//! The `SENTINEL` command: discovery for clients, failure reports and votes for other Dukes, and `FAILOVER` and `SET`
+//! for the operator.
+//!
+//! Each subcommand requires the matching [`Right`]. Those that would change the membership, such as `MONITOR` and
+//! `RESET`, do not exist in managed mode, where the operator owns it.
 
 use std::net::{IpAddr, SocketAddr};
 
@@ -22,7 +26,7 @@ use crate::{
     words::{Words, no_master, no_permission, shortened, unknown_sub, wrong_arity},
 };
 
-/// What anybody may ask.
+/// The subcommands that any client may use.
 const OPEN: &[&str] = &[
     "ckquorum",
     "get-master-addr-by-name",
@@ -37,7 +41,7 @@ const OPEN: &[&str] = &[
     "slaves",
 ];
 
-/// What names the master.
+/// The subcommands whose reply names the master.
 const NAMING: &[&str] = &[
     "get-master-addr-by-name",
     "get-primary-addr-by-name",
@@ -47,33 +51,33 @@ const NAMING: &[&str] = &[
     "primary",
 ];
 
-/// What other Dukes ask of each other about the master.
+/// The subcommands with which another Duke asks whether the master is down, and requests a vote.
 const OPINION: &[&str] = &["is-master-down-by-addr", "is-primary-down-by-addr"];
 
-/// Whether a subcommand changes nothing that must be remembered: discovery, and questions for our
-/// opinion without our vote.
+/// Whether a subcommand leaves the durable state unchanged: discovery, or `is-master-down-by-addr` without a vote
+/// request.
 pub(super) fn only_looks(words: Words<'_>) -> bool {
     let wants_no_vote = finding_of(words.text(5)).is_some();
     words.is_among(1, OPEN) || (asks_opinion(words) && wants_no_vote)
 }
 
-/// What whoever asks for an opinion, and no vote, has found itself: it would not ask otherwise.
+/// The sender's own finding, from the word that takes the place of a candidate's ID. `None` for a vote request.
 fn finding_of(word: &str) -> Option<Finding> {
     let (down, gone) = (word == "*", word == GONE);
     (down || gone).then_some(Finding { down, gone })
 }
 
-/// Whether it asks what this Duke thinks of the master.
+/// Whether the subcommand is `is-master-down-by-addr`, in either spelling.
 pub(super) fn asks_opinion(words: Words<'_>) -> bool {
     words.is_among(1, OPINION)
 }
 
-/// Whether the answer to a subcommand tells clients where to write.
+/// Whether the subcommand's reply names the master.
 pub(super) fn names_master(words: Words<'_>) -> bool {
     words.is_among(1, NAMING)
 }
 
-/// The answer to the question where the master is.
+/// The reply to `get-master-addr-by-name`.
 pub(crate) fn address_reply(master: Option<impl Into<Endpoint>>) -> Frame {
     match master.map(Into::into) {
         None => Frame::NullArray,
@@ -141,7 +145,7 @@ impl Managed {
         }
     }
 
-    /// The error to answer if the command names no master of ours.
+    /// The error to return if the command has an unknown master name, or no master is known yet.
     fn named(&self, words: Words<'_>) -> Option<Frame> {
         let known = self.settings.names().any(|name| name == words.text(2))
             && self.durable.master.is_some();
@@ -155,7 +159,8 @@ impl Managed {
         address_reply(master.and_then(|master| self.announced(audience, master)))
     }
 
-    /// `is-master-down-by-addr ip port epoch id [generation roster [nominee]]`: our opinion, and our vote.
+    /// `is-master-down-by-addr ip port epoch id [generation roster [nominee]]`: returns this Duke's finding about the
+    /// master, and its vote if one is requested.
     fn tell_opinion(&mut self, client: ClientId, words: Words<'_>) -> Frame {
         let (port, epoch) = (words.text(3).parse::<u16>(), words.text(4).parse::<u64>());
         let (Ok(port), Ok(epoch)) = (port, epoch) else {
@@ -166,7 +171,7 @@ impl Managed {
             .parse::<IpAddr>()
             .map(|ip| SocketAddr::new(ip, port));
         let same = address.is_ok() && self.durable.master == address.ok();
-        // Whoever does not say of which generation it speaks may be of an older one.
+        // A request without a generation may come from an older one, so it gets no vote.
         let current = words.text(6).parse::<u64>().ok() == Some(self.durable.generation);
         let roster = words.text(7).parse().unwrap_or_default();
         let candidate = words.text(5).to_owned();
@@ -180,7 +185,7 @@ impl Managed {
         let vote = if asks.is_some() {
             ("*".to_owned(), 0)
         } else if !self.is_writing() {
-            // A vote it gave just before may never get to the disk.
+            // The last vote may never reach the disk, so it must not be reported.
             ("*".to_owned(), 0)
         } else if (same && current) || self.broken.is(Mutant::VoteWithoutMemory) {
             self.vote(epoch, &candidate, roster, words.text(8).parse().ok())
@@ -191,14 +196,14 @@ impl Managed {
         answer(finding, vote)
     }
 
-    /// Whether enough Dukes are there to agree on a failover, in Sentinel's words.
+    /// `SENTINEL CKQUORUM`: whether enough Dukes are available for a failover.
     fn check_quorum(&self) -> Frame {
         let roster = &self.durable.roster;
         let needed = usize::try_from(roster.quorum()).unwrap_or(usize::MAX);
         quorum_reply(self.usable_dukes(), needed, roster.majority(), None, &[])
     }
 
-    /// `SENTINEL SET name option value …`, from left to right.
+    /// `SENTINEL SET name option value …`. Options are applied from left to right, up to the first invalid one.
     fn set(&mut self, words: Words<'_>) -> Frame {
         let mut index = 3;
         while index < words.len() {

@@ -1,6 +1,7 @@
-//! How a master came about that this Duke made: what the Dukes had found of the one before it, and how long each part took.
+//! Records why this Duke replaced a master and how long each stage took.
 //!
-//! For people, in the log and in `DUKE STATUS`. Nothing is decided by it.
+//! The record appears in the log, and as `made-because` and `made-within` in `DUKE STATUS`. It is only for diagnosis:
+//! no decision depends on it, and it is not persisted.
 
 use std::{fmt, net::SocketAddr, time::Duration};
 
@@ -13,18 +14,18 @@ use crate::{
     time::{Time, millis},
 };
 
-/// The parts of replacing a master, in their order. The first two only if it was lost.
+/// The stages of a master change, in order. The first two apply only to a failover.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub(crate) enum Stage {
-    /// From its last sign of life until this Duke found it down.
+    /// From the first sign of the failure until this Duke marked the master as down.
     Detection,
-    /// Until enough Dukes found it down.
+    /// Until enough Dukes reported it as down.
     Agreement,
     /// Until this Duke was elected.
     Election,
-    /// Until somebody was told to become master, and a living one had made way.
+    /// Until the promotion was sent. In a switchover, this includes demoting the old master.
     Selection,
-    /// Until that one took writes.
+    /// Until the new master reported its role.
     Promotion,
 }
 
@@ -50,18 +51,18 @@ impl Stage {
     }
 }
 
-/// The account of one succession.
+/// The evidence and timings of one master change.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(crate) struct Account {
-    /// What the Dukes had found of the former master, a clause; empty if it was well.
+    /// What the Dukes observed of the old master, as a clause. Empty if it was healthy.
     evidence: String,
     begun: Time,
-    /// When each stage was over.
+    /// When each stage ended.
     ends: Vec<(Stage, Time)>,
 }
 
 impl Account {
-    /// A master that is well is to make way, from `now` on.
+    /// Starts the record of a switchover.
     fn of_order(now: Time) -> Self {
         Self {
             begun: now,
@@ -69,7 +70,7 @@ impl Account {
         }
     }
 
-    /// A stage is over. One that was gone through again is over when it was the last time.
+    /// Records the end of the stage that `event` completes, if any. A repeated stage keeps its latest end.
     fn note(&mut self, now: Time, event: &str) {
         if let Some(stage) = Stage::ended_by(event) {
             self.ends.retain(|(other, _)| *other < stage);
@@ -84,7 +85,7 @@ impl Account {
         ends.map(|((stage, end), begin)| (stage.word(), end.since(begin)))
     }
 
-    /// What `DUKE STATUS` says of it.
+    /// Adds the record to `DUKE STATUS`.
     pub(crate) fn tell(&self, fields: &mut Fields) {
         fields.add("made-because", &self.evidence);
         let rows = self
@@ -104,13 +105,13 @@ impl fmt::Display for Account {
     }
 }
 
-/// The accounts of the running succession and of the last one that this Duke finished.
+/// The records of the running master change, and of the last one that this Duke completed.
 #[derive(Debug, Default)]
 pub(crate) struct Accounts {
     open: Account,
-    /// With the generation and epoch of the master that it made.
+    /// The last completed record, with the generation and epoch of the master that it promoted.
     closed: Option<((u64, u64), Account)>,
-    /// When the present master closed its connection to this Duke, unless it has answered since.
+    /// When the first sign of the master's exit arrived, unless the master has answered since.
     hung_up: Option<Time>,
 }
 
@@ -119,12 +120,12 @@ impl Accounts {
         self.hung_up = Some(now);
     }
 
-    /// The master answered, or is another one.
+    /// Called when the master answers or is replaced.
     pub(crate) fn forget_hang_up(&mut self) {
         self.hung_up = None;
     }
 
-    /// The running succession has made `by` the master of this generation and epoch.
+    /// Completes and logs the running record: `by` is now the master of this generation and epoch.
     pub(crate) fn close(&mut self, by: SocketAddr, (generation, epoch): (u64, u64)) {
         let account = std::mem::take(&mut self.open);
         tracing::info!(%by, epoch, evidence = account.evidence.as_str(), stages = %account, "promoted a new master");
@@ -133,7 +134,7 @@ impl Accounts {
 }
 
 impl Managed {
-    /// Opens the account of a succession for which this Duke stands.
+    /// Starts the record when this Duke stands for election.
     pub(crate) fn open_account(&mut self) {
         self.accounts.open = match (self.lost_master(), self.agreement.since()) {
             (Some((master, down)), Some(agreed)) => {
@@ -150,7 +151,8 @@ impl Managed {
         };
     }
 
-    /// Enters an event of the running succession. The master may have been lost after somebody ordered it to be moved.
+    /// Records an event of the running master change. The evidence is updated at the selection, because the master may
+    /// have failed after a switchover was requested.
     pub(crate) fn enter_in_account(&mut self, event: &str) {
         self.accounts.open.note(self.now, event);
         if event == "+selected-slave"
@@ -161,20 +163,20 @@ impl Managed {
         }
     }
 
-    /// How the present master came about, if this process promoted it. To have stood in its epoch is not enough: this Duke
-    /// may have lost that election.
+    /// The record for the current master, if this process promoted it. Having stood in that epoch is not enough,
+    /// because this Duke may have lost the election.
     pub(crate) fn account_of_master(&self) -> Option<&Account> {
         let (made, account) = self.accounts.closed.as_ref()?;
         (*made == self.durable.configured()).then_some(account)
     }
 
-    /// The master, and since when this Duke finds it down, if it does.
+    /// The master and the time at which this Duke marked it as down, if it is down.
     fn lost_master(&self) -> Option<(&Node, Time)> {
         let master = self.master()?;
         Some((master, master.down?))
     }
 
-    /// What the Dukes found, and how many of them.
+    /// Describes the evidence against the master, and how many Dukes reported it.
     fn words_for(&self, master: &Node) -> String {
         let count = self.decisive_count().all();
         let all = self.durable.roster.members().len();

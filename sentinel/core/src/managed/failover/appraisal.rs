@@ -1,4 +1,10 @@
-//! What each data node of a closed group has to offer in the master's place.
+//! Assesses each server as a candidate for promotion: whether its data belongs to the master's replication history, how
+//! far it lags, and whether it still has every write that it confirmed.
+//!
+//! A replication offset alone is not enough. A server may have restarted with an old snapshot, be part-way through a
+//! full sync, or be a former master with writes of its own. This module combines each server's `INFO` with what this
+//! Duke observed earlier into a [`NodeView`]. It changes no state, and [`crate::group::choice`] then selects among the
+//! views.
 
 use std::net::SocketAddr;
 
@@ -21,8 +27,9 @@ use crate::{
 const DIVERGED: &str = "failed to apply commands from the master";
 
 impl Managed {
-    /// Whether another server of the group has come to the master's address, as after a power cut: what it has on its disk
-    /// is not what the master had. Servers that are started with files of their own, in one folder, are told apart by these.
+    /// Whether another server of the group has taken over the master's IP address, as can happen after a power loss.
+    /// Its disk does not hold the master's data. This is detected for servers whose configuration files have different
+    /// names in the same directory.
     pub(crate) fn has_displaced_master(&self, node: &Node) -> bool {
         if !self.master_role.is_lost() || self.durable.master != Some(node.address) {
             return false;
@@ -32,12 +39,12 @@ impl Managed {
         found.is_some_and(|((folder, file), (same, other))| folder == same && file != other)
     }
 
-    /// Whether a node was set aside by an election after the one that made the master.
+    /// Whether a server was set aside in a later epoch than the current master's.
     pub(crate) fn is_aside(&self, info: &Info) -> bool {
         info.role.is_aside_after(self.durable.config_epoch)
     }
 
-    /// What a node's data is worth by itself, whatever others have.
+    /// Classifies a server's data, without comparing it with other servers.
     pub(super) fn worth(&self, node: &Node, master: SocketAddr) -> Data {
         let (info, history) = (&node.info, &self.history);
         if node.address == master {
@@ -54,7 +61,8 @@ impl Managed {
         history.appraise(info, node.data_state, follows, self.broken)
     }
 
-    /// Whether a node is the master before the present one, is master still or made way, and has got nothing from its successor.
+    /// Whether a server is the previous master, has received nothing from its successor, and either still acts as
+    /// master or stepped down with its data intact.
     fn is_predecessor(&self, node: &Node) -> bool {
         let info = &node.info;
         let made_way =
@@ -62,8 +70,9 @@ impl Managed {
         (node.is_master() || made_way) && self.history.is_of_previous_term(info)
     }
 
-    /// It is as good as a replica that was not told of the change, where witnesses show what it lacks. Elsewhere nothing does: its
-    /// successor may have taken writes for any time since this Duke last heard of it.
+    /// Classifies the previous master's data. With witnesses, which reveal any confirmed write that it lacks, it counts
+    /// like a replica that missed the master change. Without them its lag is unbounded: its successor may have accepted
+    /// writes for any length of time.
     fn worth_of_predecessor(&self, info: &Info) -> Data {
         let part = self.history.extent(info).unwrap_or(0);
         if self.master_settings().witnesses > 0 && !self.history.is_outdated(info, part) {
@@ -73,7 +82,7 @@ impl Managed {
         }
     }
 
-    /// What is known of a node of which `master` is the master.
+    /// Builds the view of one server that the selection uses.
     pub(crate) fn node_view<'a>(&self, node: &'a Node, master: SocketAddr) -> NodeView<'a> {
         let (info, down) = (&node.info, self.master_down());
         let is_master = node.address == master;
@@ -89,7 +98,8 @@ impl Managed {
             Some(_) if part.is_some_and(|part| self.history.is_outdated(info, part)) => {
                 whole.outdated(self.master_data(master))
             }
-            // The master may return with what it lacks. Where witnesses are needed, a restarted master cannot be elected.
+            // The master may return with the commands that this replica skipped. That does not help in a group with
+            // witnesses, where a restarted master cannot be elected.
             Some(_) if is_diverged && self.master_settings().witnesses == 0 => {
                 match (whole, self.master_data(master)) {
                     (Data::Useless(_), _) | (_, MasterData::Settled) => whole,
@@ -142,14 +152,16 @@ impl Managed {
         said
     }
 
-    /// Whether a replica has skipped commands that its master's version knows. It has the master's offset without all of its data.
+    /// Whether a replica failed to apply commands from a master of another version. It then has the master's offset
+    /// without all of its data.
     fn is_diverged(&self, node: &Node, master: SocketAddr) -> bool {
         let differs = |master: &Node| master.info.version != node.info.version;
         node.info.has_skipped_commands && self.nodes.get(&master).is_some_and(differs)
     }
 
-    /// Whether a replica that has diverged, or has a full disk or a [`Bar`], leaves the master's role to a server without these
-    /// faults. It is still chosen when the choice is between its data and theirs.
+    /// Whether a better server exists than one that has diverged, or has a full disk or a [`Bar`]. The other server
+    /// must be free of these faults and have as much data, or lag only slightly in a group without witnesses. Otherwise
+    /// the faulty server remains a candidate, to avoid losing data.
     fn is_passed_over(&self, node: &Node, master: SocketAddr) -> bool {
         let is_better = |other: &Node| {
             if other.is_full || other.is_away() || other.info.loading || other.info.priority == 0 {
@@ -170,7 +182,7 @@ impl Managed {
         node.address != master && self.nodes.values().any(is_better)
     }
 
-    /// Whether `failover-timeout` has not passed yet for a node that has been missing `since` then, if at all.
+    /// Whether at most `failover-timeout` has passed since `since`. Also true for `None`.
     pub(super) fn is_in_time(&self, since: Option<Time>) -> bool {
         since.is_none_or(|since| self.now.since(since) <= self.master_settings().failover_timeout)
     }
@@ -185,7 +197,7 @@ impl Managed {
         }
     }
 
-    /// How far a node is behind that has a claim by this `part` of the master's history, or has none.
+    /// How far a server is behind the master. `part` is its usable offset in the master's history, if it has one.
     fn lag(&self, node: &Node, part: Option<u64>, master: SocketAddr) -> Lag {
         let has_lived_on = if node.address == master {
             !self.master_role.is_lost()
@@ -206,7 +218,8 @@ impl Managed {
         }
     }
 
-    /// Whether the master has been waited for in vain, and nobody is back with an append-only file, which may hold any amount.
+    /// Whether waiting for better data is pointless: the wait for the master is over, and no reachable server is the
+    /// master, is still loading, or has loaded an AOF, which may hold any amount of data.
     pub(super) fn is_beyond_hope(&self, master: SocketAddr) -> bool {
         let gives_hope = |it: &Node| {
             it.is_known() && (it.address == master || it.info.has_read_log() || it.info.loading)
@@ -219,8 +232,8 @@ impl Managed {
             .is_spared(self.now, node.address, &node.info, self.master_down())
     }
 
-    /// What a node has kept of all that it confirmed, if its data is worth this much. While the master lives others may have
-    /// gone over to another one.
+    /// What a server can contribute as a witness, given the classification `worth` of its data. While the master is up,
+    /// only servers that replicate from it or were set aside count, because others may have moved to another master.
     fn kept(&self, node: &Node, master: SocketAddr, worth: Data) -> Option<Kept> {
         let info = &node.info;
         if node.address == master {
@@ -229,7 +242,7 @@ impl Managed {
         }
         let is_aside = self.is_aside(info);
         let is_near = node.replicates(master) || is_aside;
-        // A former master that is not what the group goes on with has lost nothing either, and bears witness.
+        // A former master cannot be promoted, but has lost none of its writes, so it still counts as a witness.
         let is_former =
             worth == Data::FORMER && (node.is_master() || is_aside || node.has_lived_on());
         let kept = if is_former {
@@ -242,12 +255,13 @@ impl Managed {
         kept.filter(|_| is_near || self.master_down().is_some())
     }
 
-    /// What became of the data that the master had when it went down.
+    /// Whether the data that the master had when it went down may still return, has returned, or is no longer waited
+    /// for.
     pub(super) fn master_data(&self, master: SocketAddr) -> MasterData {
         let Some(node) = self.nodes.get(&master) else {
             return MasterData::Settled;
         };
-        // Its answer is on its way, or it says that it is reading its data.
+        // A master that is connected is waited for while its `INFO` is outstanding or it is loading its data.
         let answers = node.link.up().is_some() && !self.has_displaced_master(node);
         let (info, is_back) = (&node.info, self.master_role != MasterRole::Holds);
         match node.informed {

@@ -1,13 +1,15 @@
-//! Has the last copy of the data saved to disk before it replaces a crashed master.
+//! Saves the last copy of the data to disk before that replica replaces a crashed master.
 //!
-//! A load that crashes a master follows the clients to its successor, faster than restarted servers can resync. A replica without a
-//! master is out of that load's reach, so the Dukes delay their election until it has written a snapshot. However often it crashes
-//! afterwards, it restarts with that data.
+//! A workload that crashes a master, for example by exhausting its memory, moves to the new master with the clients,
+//! and can crash it before the restarted servers have resynced. A replica is safe from that workload until it is
+//! promoted. The Dukes therefore delay the election until it has completed a `BGSAVE`, so that it restarts with the
+//! data after any later crash. Saving after the promotion would be too late: the retried command would kill the server,
+//! and the forked child with it.
 //!
-//! A failover is not delayed while two replicas have the data, or when the master is only silent. In a group of two the replica is always
-//! the last copy, so a first crash waits only if one command can have caused it: a server answers no PING while a command fills its memory.
-//!
-//! A snapshot that starts after the promotion would not do. The retried command ends the server, and the fork with it.
+//! A failover is not delayed if two replicas have the data, if the replica keeps an AOF, or if the master is merely
+//! unresponsive. In a group of two the replica is always the last copy, so a first crash is delayed only if a single
+//! command could have caused it. A server answers no `PING` while a command fills its memory, so the time since its
+//! last reply shows whether that is possible.
 
 use std::{net::SocketAddr, time::Duration};
 
@@ -58,14 +60,14 @@ enum Snapshot {
     Counting,
     Requested(SocketAddr),
     Running(SocketAddr),
-    /// It has ended, was refused or takes too long.
+    /// The snapshot has finished, was refused or timed out.
     Over,
 }
 
 #[derive(Debug, Default)]
 pub(crate) struct LastCopy {
     snapshot: Snapshot,
-    /// Set at the first sign of the master's end. A Duke can miss that sign, and then assumes an overload.
+    /// Set at the first sign of the master's exit. A Duke that misses that sign assumes an overload.
     crash: Option<Crash>,
     /// When a crashed master was last replaced.
     last_crash: Option<Time>,
@@ -84,7 +86,7 @@ impl LastCopy {
         self.snapshot == Snapshot::Counting || self.awaited().is_some()
     }
 
-    /// The master's process still runs.
+    /// Called when the master's process turns out to be still running.
     pub(crate) fn master_answered(&mut self) {
         self.crash = None;
     }
@@ -97,7 +99,7 @@ impl LastCopy {
 }
 
 impl Node {
-    /// Whether it runs, and has a whole data set that did not just come from its disk.
+    /// Whether the server is running and holds a complete data set that it did not just load from disk.
     fn holds_copy(&self) -> bool {
         let is_running = self.link.up().is_some() && self.down.is_none();
         is_running && self.info.has_data_left() && !self.info.unsynced && !self.info.loading
@@ -110,7 +112,8 @@ impl Managed {
         self.finding().gone && self.master_role.made_way().is_none()
     }
 
-    /// Called at each sign of the master's end. Later signs are delayed by the release of its memory, or come from its next process.
+    /// Classifies the crash at the first sign of the master's exit. Later signs are delayed by the release of its
+    /// memory, or come from its next process.
     pub(crate) fn classify_crash(&mut self) {
         if self.last_copy.crash.is_some() || self.master_role.is_lost() {
             return;
@@ -142,7 +145,7 @@ impl Managed {
         if self.now.since(since) >= timeout {
             self.last_copy.snapshot = Snapshot::Over;
         }
-        // A reply that was due on a lost connection never comes.
+        // Start again if the server has lost its data or its connection, on which the reply would never arrive.
         let awaited = self.last_copy.awaited();
         if awaited.is_some_and(|at| !self.nodes.get(&at).is_some_and(Node::holds_copy)) {
             self.last_copy.snapshot = Snapshot::NotRequested;
@@ -164,7 +167,8 @@ impl Managed {
         }
     }
 
-    /// Selects the only server that still has the data of a master that has been down `since` then, unless it keeps an AOF.
+    /// Requests a snapshot from the only replica that still has the data, unless it keeps an AOF. `since` is when the
+    /// Dukes agreed that the master is down.
     fn count_copies(&self, since: Time) -> Snapshot {
         let replicas = || {
             let nodes = self.nodes.values();
@@ -185,7 +189,7 @@ impl Managed {
         }
     }
 
-    /// A server answered `BGSAVE`. Another Duke may have started the snapshot already.
+    /// Handles the reply to `BGSAVE`. Another Duke may have started the snapshot already.
     pub(crate) fn snapshot_answered(&mut self, address: SocketAddr, reply: &Frame) {
         if self.last_copy.snapshot != Snapshot::Requested(address) {
             return;
@@ -201,7 +205,7 @@ impl Managed {
         }
     }
 
-    /// A server answered `INFO`.
+    /// Checks a server's new `INFO` for the end of the snapshot.
     pub(crate) fn follow_snapshot(&mut self, address: SocketAddr) {
         if self.last_copy.snapshot != Snapshot::Running(address) {
             return;

@@ -1,12 +1,15 @@
-//! When a voter of a closed group refuses a candidate's nominee. A candidate that has not seen it fall behind would promote it.
+//! Decides when this Duke refuses its vote because of the server that a candidate would promote, the nominee.
 //!
-//! | what the voter knows | it objects to a nominee that |
+//! A candidate that has just restarted, or was partitioned, may not have seen a replica fall behind, and would lose
+//! data by promoting it. Each voter therefore checks the nominee against its own observations:
+//!
+//! | The voter's view of the master | The voter objects if the nominee |
 //! |---|---|
-//! | the master is not down | is far behind: the master still has everything |
-//! | it is down, and the nominee or another replica has yet to say what it has | is far behind, while the master may have more |
-//! | they have said that | it would not choose itself: one that has to wait, or is far behind and unfit or outdone |
+//! | Up | Is far behind, since the master still has all the data |
+//! | Down, and the nominee or another replica has not reported since | Is far behind, and the master may still have more |
+//! | Down, and they have reported | Is not the voter's own choice, and must wait, or is far behind and unfit or outranked |
 //!
-//! A voter that knows no master, or does not know the nominee as a node of record, has no objection.
+//! A voter has no objection if it knows no master, or if the nominee is not among its servers.
 
 use std::net::SocketAddr;
 
@@ -20,18 +23,18 @@ use crate::{
     time::Time,
 };
 
-/// The node that a candidate would promote, as this Duke sees it.
+/// The server that a candidate would promote, as this Duke sees it.
 struct Nominee<'a> {
     node: &'a Node,
     said: &'a NodeView<'a>,
-    /// Where its data is taken to end.
+    /// The presumed position of its data.
     position: Option<Position>,
-    /// It lacks what the master wrote seconds before it was last heard.
+    /// Whether it lacks writes that the master made seconds before it was last heard from.
     is_far: bool,
 }
 
 impl Managed {
-    /// Whether this Duke keeps a candidate's nominee from a lost master's place, by the table above.
+    /// Whether this Duke objects to promoting `nominee`. The module's table gives the rules.
     pub(crate) fn objects_to(&self, nominee: SocketAddr) -> bool {
         let Some(group) = self.durable.master.map(|master| self.group_view(master)) else {
             return false;
@@ -52,12 +55,13 @@ impl Managed {
             Some(down) if self.has_heard_since(down, &nominee, group.master) => {
                 nominee.is_passed_over(&group)
             }
-            // The candidate may have newer word of the nodes, but none of what the master had written.
+            // The candidate may have newer `INFO` from the replicas, but no newer knowledge of what the master had
+            // written.
             Some(_) => nominee.is_far && self.may_master_have_more(&nominee, &group),
         }
     }
 
-    /// Whether the nominee has said what it has since the master went `down`, and no other replica is about to.
+    /// Whether the nominee has reported since the master went `down`, and no other replica's `INFO` is outstanding.
     fn has_heard_since(&self, down: Time, nominee: &Nominee<'_>, master: SocketAddr) -> bool {
         let node = nominee.node;
         if node.address == master {
@@ -67,7 +71,7 @@ impl Managed {
         !replicas.any(Node::owes_info) && !node.is_away() && node.informed > Some(down)
     }
 
-    /// Whether the master is back with more than the nominee has, or is still waited for.
+    /// Whether the master has returned with more data than the nominee, or is still being waited for.
     fn may_master_have_more(
         &self,
         nominee: &Nominee<'_>,
@@ -84,7 +88,7 @@ impl Managed {
 }
 
 impl Nominee<'_> {
-    /// Whether this Duke would not choose it, because it is unfit or another node may have more.
+    /// Whether this Duke would reject the nominee, because it is unfit or another server may have more data.
     fn is_passed_over(&self, group: &GroupView<'_, SocketAddr>) -> bool {
         let address = self.node.address;
         let is_outdone = self.said.data.obstacle().is_some() || group.fullest(address).is_some();

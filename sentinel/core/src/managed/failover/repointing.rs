@@ -1,6 +1,9 @@
-//! Who follows whom in a closed group: points those at the master that [`repointing`] finds due.
+//! Repoints servers at the master with `REPLICAOF`: replicas after a master change, restarted servers, and former
+//! masters. [`repointing`] decides which of them are due.
 //!
-//! Acts in the master's name only while a majority believes in it, and never during an election.
+//! A partitioned Duke with an outdated view could otherwise demote the real master. A Duke therefore repoints only
+//! while its master is healthy, no election is running, and a majority of the Dukes names the same master. In a group
+//! without witnesses, the leader that has just promoted the master need not wait for that majority.
 
 use std::{net::SocketAddr, time::Duration};
 
@@ -17,22 +20,21 @@ use crate::{
     time::Time,
 };
 
-/// A node that follows somebody else without reason is left alone for this long.
+/// How long to wait before repointing a server that unexpectedly acts as a master or follows another one.
 const STRAY_PATIENCE: Duration = Duration::from_secs(1);
-/// How much longer each next Duke waits before it gives an order: one is enough, and each cuts the
-/// node's clients off.
+/// The delay between successive Dukes. One Duke is enough, and each attempt disconnects the server's clients.
 const REPOINT_DELAY: Duration = Duration::from_millis(200);
-/// How long after the former master was told to follow the new one its clients are cut off once more.
+/// The delay between repointing a former master and disconnecting its clients a second time.
 const SECOND_CUT: Duration = Duration::from_millis(250);
-/// How long a node that refused is left alone.
+/// How long to wait before retrying a server that rejected `REPLICAOF`.
 const REFUSAL: Duration = Duration::from_secs(1);
 
 impl Managed {
-    /// Points every node that follows somebody else at the master.
+    /// Repoints the servers that do not follow the master.
     ///
-    /// At once: nodes that follow nothing or a former master, and former masters. After a second
-    /// look: everybody else, because another Duke may know better than this one. Dukes go one after
-    /// the other, whoever made the master first.
+    /// Former masters, and servers that follow one or have no master, are repointed immediately. Any other server gets
+    /// [`STRAY_PATIENCE`], because another Duke may know of a newer master. The Dukes act in turn, starting with the
+    /// one that promoted the master.
     pub(crate) fn repoint(&mut self) {
         let Some(master) = self.sane_master() else {
             return;
@@ -79,11 +81,13 @@ impl Managed {
         }
     }
 
-    /// How a node goes astray, if it does, and no election that this Duke has not heard of may need it where it is.
+    /// Describes a server that needs repointing. `None` if it follows the master, or if its state may be the work of an
+    /// election that this Duke has not heard of.
     fn stray(&self, node: &Node) -> Option<Stray<SocketAddr>> {
         let since = node.stray?;
         let confirms = self.master_settings().witnesses > 0;
-        // Somebody may be about to take the master's place. Where nobody has to confirm writes any more that is soon over.
+        // A leader that set this server aside may be about to replace the master. Without witnesses, the wait for that
+        // is limited.
         let is_awaited = confirms || self.now.since(since) < UNFINISHED;
         if is_awaited && self.is_aside(&node.info) && !self.broken.is(Mutant::RepointAside) {
             return None;
@@ -99,9 +103,10 @@ impl Managed {
             follows_former,
             &self.master()?.info,
         );
-        // It may be the group's master by now, or confirm writes to that one.
+        // The server may be the new master, or confirm writes to it. A majority must then have named this Duke's master
+        // after the server was found in this state.
         let may_know = node.is_master() || (confirms && course != Course::Idle);
-        // Who follows the master before this one has only not been told yet.
+        // A server that still follows the previous master has merely not been repointed yet.
         let is_late = follows_former && self.now.since(self.last_promotion.since()) < UNFINISHED;
         let doubted = if is_late {
             self.last_promotion.since()
@@ -120,8 +125,8 @@ impl Managed {
         })
     }
 
-    /// Since when replicas have been left aside although the master is well: the election that did so came to nothing, or its
-    /// leader is out of reach.
+    /// Since when replicas have been set aside although the master is healthy. The election that set them aside has
+    /// failed, or its leader is unreachable.
     pub(in crate::managed) fn forsaken(&self) -> Option<Time> {
         self.sane_master()?;
         let nodes = self.nodes.values();
@@ -129,7 +134,8 @@ impl Managed {
         left.filter_map(|node| node.stray).min()
     }
 
-    /// The old master whose clients are not cut off yet, because some Duke may still send them back to it.
+    /// The old master, while repointing it must wait. Repointing disconnects its clients, and a Duke that does not know
+    /// the new master yet would send them back.
     fn spared_master(&mut self, master: SocketAddr) -> Option<SocketAddr> {
         let cut = self.last_promotion.cut()?;
         let follows = |node: &Node| node.info.role.follows(master);
@@ -141,7 +147,7 @@ impl Managed {
         spared.then_some(old)
     }
 
-    /// How many Dukes go before this one in giving orders.
+    /// How many turns this Duke waits before it repoints a server.
     fn repointing_rank(&self) -> u32 {
         let durable = &self.durable;
         let somebody_made_it =
@@ -153,16 +159,16 @@ impl Managed {
         }
     }
 
-    /// How many Dukes go before this one, by their names.
+    /// The number of Dukes with a lower ID.
     fn rank(&self) -> u32 {
         let before = self.peers.range(..self.durable.id.clone());
         u32::try_from(before.count()).unwrap_or(u32::MAX)
     }
 
-    /// How many more replicas may be made to copy the master's data now.
+    /// How many more replicas may start to sync now, under `parallel-syncs`.
     ///
-    /// Nobody reads from a former master, and one that does not get in touch for so long may never: others do not wait for
-    /// them.
+    /// Two kinds of replica do not count against the limit: a former master, which serves no reads, and one that has
+    /// not connected within `failover-timeout`, which may never do so.
     pub(in crate::managed) fn places(&self, master: SocketAddr) -> usize {
         let patience = self.master_settings().failover_timeout;
         let is_given_up = |since: Time| self.now.since(since) > patience;
@@ -183,7 +189,7 @@ impl Managed {
             .saturating_sub(syncing)
     }
 
-    /// The master, if it is well and said so after it became master.
+    /// The master, if it is healthy and has reported its role since the last master change.
     fn sane_master(&self) -> Option<SocketAddr> {
         let node = self.master()?;
         let sane = !node.is_away()
@@ -204,7 +210,7 @@ impl Managed {
         self.last_promotion.take_cut(|old| old.at == address);
         let moves = !node.is_some_and(|node| node.info.role.follows(master));
         let besides = Besides {
-            // Whoever reads from a replica that only changes its port may go on.
+            // A replica that only changes its master's port keeps its clients.
             cut: moves,
             ..Besides::default()
         };
@@ -214,11 +220,10 @@ impl Managed {
         }
     }
 
-    /// Cuts the clients of former masters off once more.
+    /// Disconnects the clients of former masters a second time.
     ///
-    /// Whoever is cut off the first time may come back there before the news of the new master reaches it. Some
-    /// libraries then take the connection they have just made for one to the new master, and keep it although every
-    /// write on it is refused.
+    /// After the first disconnect, a client may reconnect to the old master before it learns of the new one. Some
+    /// libraries then treat that connection as one to the new master, and keep it although every write is rejected.
     pub(crate) fn cut_again(&mut self) {
         for address in self.nodes.take_due_cuts(self.now) {
             for kind in ["normal", "pubsub"] {
@@ -228,7 +233,7 @@ impl Managed {
         }
     }
 
-    /// A node answered the order to follow the master.
+    /// Handles the reply to the transaction that repoints a server.
     pub(crate) fn pointed(&mut self, address: SocketAddr, reply: &Frame) {
         let said = std::slice::from_ref(reply)
             .iter()

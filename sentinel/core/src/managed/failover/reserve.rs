@@ -1,15 +1,20 @@
-//! Which data nodes of a closed group are waited for when its master is down, and by whom.
+//! Decides when a failover waits for a server that may have more data than the best candidate, but cannot be promoted
+//! now. Such data is called a reserve.
 //!
-//! | the node that may have more | is waited for from this [`Lag`] on | where loss is bounded |
+//! Waiting costs availability, and promoting a candidate that lags loses writes. The outcome therefore depends on the
+//! candidate's [`Lag`] and on the group's [`Durability`]. The table gives the least lag at which a candidate waits:
+//!
+//! | The server that may have more data | `Async` | `Bounded` |
 //! |---|---|---|
-//! | a replica that is about to answer | `Slight` | `Slight` |
-//! | one that loads a copy or its snapshot | `Far` | `Unknown` |
-//! | a replica that is out of reach | `Far`, for `failover-timeout` | `Unknown` |
-//! | one that did not obey | – | `Unknown` |
-//! | the master or a former one; one that was never heard, has the priority 0, or has only its append-only file | – | `Far` |
+//! | A replica whose `INFO` is outstanding | `Slight` | `Slight` |
+//! | A server that is loading a full sync or its snapshot | `Far` | `Unknown` |
+//! | An unreachable replica | `Far`, for `failover-timeout` | `Unknown` |
+//! | A replica that failed a promotion or was passed over | Never waits | `Unknown` |
+//! | Any other: a current or former master, never seen, priority 0, or only its AOF | Never waits | `Far` |
 //!
-//! Only a node that is `Far` behind waits for what another one may have got unseen.
-//! A wait ends when that node can be master, turns out to have no more, or leaves the group, or when a person accepts the loss.
+//! Only a candidate that is `Far` behind waits for data that another server may have received unobserved. The wait ends
+//! when that server can be promoted, turns out to have no more data or leaves the group, or when a user accepts the
+//! loss.
 
 use std::net::SocketAddr;
 
@@ -24,7 +29,7 @@ use crate::{
 };
 
 impl Managed {
-    /// What a node may have that it cannot be master with just now, if anybody waits for that.
+    /// The data that a server may have while it cannot be promoted. `None` if no candidate would wait for it.
     pub(super) fn reserve(
         &self,
         node: &Node,
@@ -33,7 +38,8 @@ impl Managed {
     ) -> Option<Reserve> {
         self.master_down()?;
         let is_member = self.durable.roster.nodes().contains(&node.address);
-        // A replica's append-only file cannot be shown to have more, so it takes nobody's place.
+        // A replica that has only loaded its AOF has no offset to prove that it has more data, so it cannot displace
+        // the candidate.
         let can_step_in =
             said.could_lead() && (node.address == master || !node.info.has_read_log());
         if !is_member || can_step_in {
@@ -49,7 +55,7 @@ impl Managed {
         })
     }
 
-    /// The table above.
+    /// Implements the module's table.
     fn awaited_from(&self, node: &Node, said: &NodeView<'_>, master: SocketAddr) -> Option<Lag> {
         let is_bounded = self.master_settings().durability == Durability::Bounded
             && !self.broken.is(Mutant::PromoteLeftBehind);
@@ -72,8 +78,9 @@ impl Managed {
         }
     }
 
-    /// How far a node's data goes by its own last word, or by its master's. A master that does not tell, and a whole copy of its
-    /// data, are presumed to have everything. Nothing if it has none that could be compared.
+    /// The position of a server's data, from its own last report or its master's. A master that reports no position,
+    /// and a replica that is loading a full sync from it, are presumed to have everything. `None` if the server has no
+    /// comparable data.
     pub(super) fn presumed_position(
         &self,
         node: &Node,
@@ -92,7 +99,7 @@ impl Managed {
     }
 }
 
-/// Whether a node says just now how much it has.
+/// Whether a server's `INFO` is current and shows how much data it has.
 pub(super) fn tells_position(said: &NodeView<'_>) -> bool {
     said.is_fresh && !said.is_absent && !said.info.loading && !said.info.has_read_log()
 }

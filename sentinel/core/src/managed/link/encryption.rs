@@ -1,7 +1,9 @@
-//! What TLS changes for a closed group: at which of its ports a data server is reached, and who is served without it.
+//! TLS in managed mode: which port of a data server to connect to, and which clients are served in plaintext. The
+//! group's [`Encryption`] stage decides both.
 //!
-//! A data server is known by its plain port, in all lists, votes and orders, whether or not it still listens there. So
-//! nobody joins or leaves when a group begins to encrypt. Only here that name is turned into the port that fits.
+//! A server is always identified by its plaintext port, in lists, votes and requests, even if it no longer listens
+//! there. Enabling TLS therefore does not change the membership. This module translates between that identity and the
+//! TLS port.
 
 use std::{net::SocketAddr, time::Duration};
 
@@ -18,11 +20,11 @@ use crate::{
     words::Words,
 };
 
-/// How long a Duke leaves a data server to its clients and replicas after a change of role has cut all of them off.
+/// How long a Duke waits before it reconnects to a server whose role change has closed all connections.
 const HANDSHAKE_DELAY: Duration = Duration::from_millis(40);
 
 impl Managed {
-    /// How far the group relies on TLS; nothing if this Duke speaks none.
+    /// The group's TLS stage. `None` if this Duke has no TLS configuration.
     fn encryption(&self) -> Option<Encryption> {
         let tls = self.settings.tls.as_ref();
         tls.map(|_| self.master_settings().encryption)
@@ -41,7 +43,7 @@ impl Managed {
         }
     }
 
-    /// Where this Duke, and every replica, reaches a data server.
+    /// The address at which this Duke and the replicas connect to a server.
     pub(crate) fn reach(&self, node: SocketAddr) -> SocketAddr {
         let transport = if self.encrypts_links() {
             Transport::Tls
@@ -51,10 +53,10 @@ impl Managed {
         self.at_port_for(transport, node)
     }
 
-    /// When to call a data server again that has just ended this Duke's connection, if not at once.
+    /// When to reconnect to a server that has just closed the link. `None` for the usual schedule.
     ///
-    /// A change of role cuts everybody off but the Duke that ordered it. A server does one handshake at a time, so those of
-    /// the other Dukes would keep clients waiting.
+    /// A role change disconnects every client except the Duke that requested it. A server performs one TLS handshake at
+    /// a time, so those of the other Dukes would delay the applications.
     pub(super) fn postponed_handshake(&self, error: LinkError) -> Option<Time> {
         let was_cut = matches!(error, LinkError::Closed | LinkError::Reset);
         let has_switched = self.now.since(self.last_promotion.since()) < HANDSHAKE_DELAY;
@@ -67,7 +69,7 @@ impl Managed {
         self.audience(client).transport
     }
 
-    /// Makes all connections anew, with TLS or without it.
+    /// Closes all links, so that they are reopened with or without TLS.
     pub(crate) fn reconnect_all(&mut self, encrypts: bool) {
         self.overtake(Output::Control(Control::Encrypt(encrypts)));
         let established = links(&mut self.nodes, &mut self.peers);
@@ -77,8 +79,8 @@ impl Managed {
         }
     }
 
-    /// Replaces the port at which a replica follows its master by the one that the master is known by; says whether it
-    /// was the one for TLS.
+    /// Rewrites the master's address in a replica's `INFO` from the TLS port to the plaintext port that identifies the
+    /// master. Returns whether the replica uses the TLS port.
     pub(crate) fn name_master(&self, info: &mut Info) -> bool {
         let Role::Replica { address, .. } = info.role else {
             return false;
@@ -94,8 +96,8 @@ impl Managed {
         true
     }
 
-    /// What somebody is answered who must speak TLS and does not. Members are no exception: a plaintext session can be taken
-    /// over after its proof.
+    /// The error for a plaintext client when TLS is required. Dukes and agents are not exempt, because a plaintext
+    /// session can be hijacked after it has authenticated.
     pub(crate) fn refuse_plain(&self, client: ClientId, words: Words<'_>) -> Option<Frame> {
         let is_served = self.is_served(client) || words.is(0, "quit");
         (!is_served).then(|| {
@@ -105,7 +107,7 @@ impl Managed {
         })
     }
 
-    /// Whether a client may ask anything at all.
+    /// Whether the client's transport is allowed at the current TLS stage.
     fn is_served(&self, client: ClientId) -> bool {
         self.encryption() != Some(Encryption::Required) || self.transport(client) == Transport::Tls
     }

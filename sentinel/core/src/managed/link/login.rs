@@ -1,10 +1,12 @@
-//! Being let in: until our login was accepted on a connection, nothing that comes over it counts, and no
-//! orders are given there. Questions may follow the login at once: if it is refused, nobody hears the answers.
+//! Authenticates outgoing connections. Until the login has succeeded, replies on a link are ignored and no command that
+//! changes a server is sent. Queries may be pipelined behind the login.
 //!
-//! An address is no proof. A pod that is gone leaves its own to whoever comes next: a server without
-//! a password answers PING to everybody, another group's Duke has opinions, too. What proves that a data node
-//! belongs to this group is that it accepts the group's password; another Duke has to prove that it knows theirs
-//! ([`proof`]). Whoever refuses is silent, as if nobody were there, and its own words for it are kept for people.
+//! An IP address does not identify a member, because Kubernetes reuses the addresses of deleted pods. An unrelated
+//! server without a password would answer `PING`, and another group's Duke would answer questions about the master. A
+//! data server therefore counts as a member only if it accepts the group's password, and a Duke only if it
+//! [proves](proof) that it knows the Dukes' password.
+//!
+//! A peer that rejects the login is treated as unreachable. Its error is kept for the log and `DUKE STATUS`.
 
 mod password;
 mod proof;
@@ -28,7 +30,7 @@ use crate::{
 };
 
 impl Managed {
-    /// A connection stands: the first thing said on it is who we are.
+    /// Handles a newly established connection: starts to authenticate, or completes a host probe.
     pub(in crate::managed) fn link_up(&mut self, id: LinkId) {
         match self.links.owner(id).cloned() {
             Some(Owner::Node(address)) => self.log_in(address, id),
@@ -38,7 +40,7 @@ impl Managed {
         }
     }
 
-    /// Says the password to a data node, and asks what there is to ask.
+    /// Sends `AUTH` to a data server, and schedules a request for its `INFO`.
     fn log_in(&mut self, address: SocketAddr, id: LinkId) {
         let now = self.now;
         let Some(node) = self.nodes.get_mut(&address) else {
@@ -46,24 +48,24 @@ impl Managed {
         };
         node.link.begin_login(now, id);
         let (links, outbox) = (&mut self.links, &mut self.outbox);
-        // Whichever of them the server takes: one that does not know a changed password is not lost for that.
+        // Try every password, so that a server that has not loaded a changed one stays reachable.
         for password in self.passwords.data.all() {
             let words = ["AUTH", "duke", password];
             links.introduce(outbox, &mut node.link, Purpose::Login, &words);
         }
         if node.link.pending().next().is_none() {
-            // A group without passwords, as some tests have, lets everybody in.
+            // Without a password, as in some tests, there is no login to wait for.
             node.link.admitted();
         }
         let name = client_name(&self.durable.id, "cmd");
         links.say(outbox, id, SendOrder::Behind, &["CLIENT", "SETNAME", &name]);
-        // Exempts the connection from `maxmemory-clients`. A server that refuses this is watched all the same.
+        // Exempts the connection from `maxmemory-clients`. A server that rejects this is still monitored.
         links.say(outbox, id, SendOrder::Behind, &["CLIENT", "NO-EVICT", "ON"]);
-        // It may be another process than the one that answered before.
+        // The server may have restarted since the last connection.
         self.invalidate_info(address);
     }
 
-    /// A data node answered our login.
+    /// Handles a data server's reply to `AUTH`.
     pub(super) fn logged_in(&mut self, owner: &Owner, id: LinkId, reply: &Frame) {
         if *reply == Frame::ok() || self.broken.is(Mutant::IgnoreRefusals) {
             return self.let_in(owner);
@@ -77,7 +79,7 @@ impl Managed {
             self.disconnect(id, LinkError::Other);
             return self.client_limit_reported(*address);
         }
-        // Another password was taken, or may yet be.
+        // Another password was accepted, or its reply is still outstanding.
         let is_let_in = self.link(owner).is_none_or(|link| {
             let mut asked = link.pending();
             link.up().is_some() || asked.any(|(_, purpose)| *purpose == Purpose::Login)
@@ -89,7 +91,7 @@ impl Managed {
         }
     }
 
-    /// Whoever is there belongs to the group: from now on what it says counts.
+    /// Marks a link as authenticated, so that its replies count.
     fn let_in(&mut self, owner: &Owner) {
         if let Some(link) = self.link(owner) {
             link.admitted();
@@ -97,7 +99,7 @@ impl Managed {
         }
     }
 
-    /// Whoever is there does not belong to the group, or does not know that we do: it is asked again later.
+    /// Records why authentication failed, and closes the link. It is retried later.
     fn turned_away(&mut self, owner: &Owner, id: LinkId, refusal: String) {
         if let Some(link) = self.link(owner) {
             link.refused(owner, refusal);

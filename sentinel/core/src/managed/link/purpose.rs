@@ -1,54 +1,59 @@
-//! What a request of a closed group is for, and whether it has to wait for the disk.
+//! Tags each outgoing request with its purpose.
+//!
+//! The purpose selects the handler for the reply, and decides whether the request waits for the state file. Repointing
+//! and ordinary hellos wait until the master that they name is durable. Monitoring must not wait, or a slow disk would
+//! make healthy peers look dead.
 
 use duke_proof::Nonce;
 
 use crate::{link::SendOrder, time::Time};
 
-/// What a request was for.
+/// Why a request was sent.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub(crate) enum Purpose {
-    /// AUTH, the first thing said on a connection to a data node.
+    /// `AUTH`, the first request on a link to a data server.
     Login,
-    /// `DUKE CHALLENGE` with this nonce, the first thing said on a connection to another Duke.
+    /// `DUKE CHALLENGE` with this nonce, the first request on a link to another Duke.
     Challenge(Nonce),
-    /// `DUKE PROVE`, in the exchange with these nonces, ours first.
+    /// `DUKE PROVE`, with this Duke's nonce and the peer's.
     Proof([Nonce; 2]),
-    /// Its answer tells nothing.
+    /// A request that waits for the disk, and whose reply is only checked for an error.
     #[default]
     Nothing,
-    /// A hello that need not wait for the disk; its answer tells nothing.
+    /// A hello that need not wait for the disk. Its reply is only checked for an error.
     News,
     /// PING.
     Ping,
-    /// INFO, asked then.
+    /// `INFO`, requested at this time.
     Info(Time),
     /// `CLUSTER NODES`, which precedes INFO in Cluster mode.
     ClusterView,
-    /// `CONFIG GET` of the replication settings, likewise.
+    /// `CONFIG GET` of the replication settings, which also precedes INFO in Cluster mode.
     ReplicationUser,
-    /// Part of an order that need not wait for the disk; its answer tells nothing.
+    /// A command that need not wait for the disk, usually part of a transaction. Its reply is only checked for an
+    /// error.
     Part,
-    /// That the master holds its clients' writes, for a switchover in this epoch.
+    /// `CLIENT PAUSE` on the master, for a switchover in this epoch.
     Hold(u64),
-    /// The EXEC that gives a node another role, by whoever leads in this epoch.
+    /// The `EXEC` with which the leader of this epoch changes a server's role.
     Role(u64),
-    /// The EXEC that points a node at the master.
+    /// The `EXEC` that repoints a server at the master.
     Pointing,
     /// BGSAVE on the last copy of the data.
     Snapshot,
-    /// Whether the peer finds the master down, and its vote, asked for in this epoch or not at all.
+    /// `SENTINEL is-master-down-by-addr`, with the epoch if it requests a vote.
     Opinion(Option<u64>),
     /// `DUKE RECOVER`.
     Recovery,
 }
 
 impl Purpose {
-    /// When a request of this purpose may leave.
+    /// When a request with this purpose may be sent.
     pub(crate) fn send_order(self) -> SendOrder {
         match self {
             Self::Nothing | Self::Pointing => SendOrder::Hold,
-            // What a node says of itself must be asked behind the orders that change it.
-            // Whoever leads a succession goes by a vote that is durable, and there is no master meanwhile.
+            // Requests for a server's state must follow the commands that change it. A leader's commands need not wait
+            // for the disk: its vote is already durable, and the group has no master meanwhile.
             Self::Info(_)
             | Self::ClusterView
             | Self::ReplicationUser
@@ -66,7 +71,7 @@ impl Purpose {
         }
     }
 
-    /// Whether a node is to say what it is.
+    /// Whether the request reads a server's state.
     pub(crate) fn is_info(&self) -> bool {
         matches!(
             self,
@@ -74,7 +79,7 @@ impl Purpose {
         )
     }
 
-    /// Whether it is about who we are: the answer counts before we were let in.
+    /// Whether the request is part of the login, so that its reply counts on a link that is not yet authenticated.
     pub(crate) fn introduces(&self) -> bool {
         matches!(self, Self::Challenge(_) | Self::Login | Self::Proof(_))
     }

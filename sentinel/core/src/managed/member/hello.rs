@@ -1,4 +1,12 @@
-//! What the Dukes of a group tell each other about themselves and the master.
+//! Hello messages, with which each Duke announces its epochs, its master and its roster to the others: once a second,
+//! and immediately after a change.
+//!
+//! This is how the result of a failover spreads. A Duke adopts the master in a member's hello if that has a newer
+//! generation or epoch. A Duke without election state neither sends hellos nor adopts a master from one, and must
+//! [recover](super::recovery) first.
+//!
+//! Hellos are sent directly to each Duke over its authenticated link. Redis Sentinel also relays them through the data
+//! servers, which managed mode does not do.
 
 use std::{
     net::{IpAddr, SocketAddr},
@@ -16,22 +24,22 @@ use crate::{
     outbox::BACKLOG_PAUSE,
 };
 
-/// Between two hellos to each other Duke. Sentinel: publish-period, two seconds.
+/// The interval between hellos to each peer. Redis Sentinel uses two seconds.
 const HELLO_PERIOD: Duration = Duration::from_secs(1);
 
-/// What one Duke of a closed group tells another: behind stock's fields the generation, and its lists of Dukes.
+/// A hello in managed mode: Redis Sentinel's fields, followed by the generation and the roster versions.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) struct Hello {
     pub(crate) said: hello::Hello,
     pub(crate) master: SocketAddr,
     pub(crate) generation: u64,
     pub(crate) roster: RosterReport,
-    /// That of the master's data. It is told to whoever may not know of this master yet.
+    /// The master's replication history. It is sent only to peers that may not know this master yet.
     history: Option<Record>,
 }
 
 impl Hello {
-    /// Reads stock's fields and `generation,roster,roster-in-force[,history]`. Nobody has a name for an address here.
+    /// Parses Redis Sentinel's fields and `generation,roster,roster-in-force[,history]`. Hosts must be IP addresses.
     pub(crate) fn read(text: &str) -> Option<Self> {
         let (said, mut more) = hello::Hello::read(text)?;
         said.host.parse::<IpAddr>().ok()?;
@@ -66,7 +74,7 @@ impl Hello {
 }
 
 impl Managed {
-    /// Says hello to everybody whose turn it is.
+    /// Sends a hello to each peer that is due for one.
     pub(crate) fn send_hellos(&mut self) {
         let address = self.durable.roster.address_of(&self.durable.id);
         let (Some(address), Some(master)) = (address, self.durable.master) else {
@@ -77,8 +85,8 @@ impl Managed {
         if !self.durable.memory {
             return;
         }
-        // A master that this Duke promoted stands by votes that are on disk, whatever becomes of this Duke. So the others
-        // are told while this one is still writing it down.
+        // A master that this Duke promoted is backed by durable votes, even if this Duke crashes now. The hello can
+        // therefore be sent while the new master is still being written to disk.
         let is_news = self.last_promotion.is_own()
             && self.outbox.is_last(self.last_promotion.saved())
             && self.is_durable(self.peers.roster_saved);
@@ -119,8 +127,8 @@ impl Managed {
         }
     }
 
-    /// Says hello to one Duke, and tells the history first if that one names an older master. The plain hello follows in any case:
-    /// a Duke of an earlier version reads no other.
+    /// Sends a hello to one peer. A peer that may not know this master first gets a hello with the history. The plain
+    /// hello always follows, because older releases of Duke cannot parse the longer one.
     fn greet(&mut self, id: &str, hello: &Hello, purpose: Purpose) {
         let last = self.peers.get(id).and_then(|peer| peer.hello.as_ref());
         if last.is_none_or(|last| last.configured() < hello.configured())
@@ -135,7 +143,7 @@ impl Managed {
         self.ask_peer(id, purpose, &["PUBLISH", CHANNEL, &hello.print()]);
     }
 
-    /// Takes what another Duke said in its hello. Whoever is no member is not believed.
+    /// Handles another Duke's hello. One from a non-member cannot change the master or the epoch.
     pub(crate) fn hear(&mut self, hello: &Hello) {
         self.hear_roster(hello);
         let (said, id) = (&hello.said, &hello.said.id);
@@ -146,7 +154,7 @@ impl Managed {
         };
         peer.record_hello(self.now, hello, self.durable.configured());
         self.announce_peers();
-        // Without memory nothing is adopted from one alone: a majority is asked instead.
+        // A Duke without election state recovers it from a majority, and adopts nothing from a single hello.
         let older = hello.generation < self.durable.generation;
         let trusted = older && self.broken.is(Mutant::HearOlderGenerations);
         if !self.durable.memory || (older && !trusted) {

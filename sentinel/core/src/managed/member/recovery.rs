@@ -1,4 +1,11 @@
-//! How a Duke without memory learns its group's past from the others.
+//! Recovers the election state of a Duke that starts without a state file, as every new pod does.
+//!
+//! Such a Duke does not know the current master or which epochs are used, so it must not vote. It sends `DUKE RECOVER`
+//! to its peers until a majority of the roster has answered, or the only peer in a group of two. Those Dukes overlap
+//! with every majority that has elected a leader, so their highest epoch covers all completed elections.
+//!
+//! The Duke adopts that epoch, the newest master and the strictest durability settings. It then becomes ready, and
+//! votes only in later epochs. If too few peers have election state, the operator must bootstrap the group.
 
 use std::{net::SocketAddr, time::Duration};
 
@@ -16,10 +23,10 @@ use crate::{
     output::{Control, Output},
 };
 
-/// Between two questions for the group's past.
+/// The interval between `DUKE RECOVER` requests to each peer.
 const RECOVERY_PERIOD: Duration = Duration::from_millis(250);
 
-/// What a Duke with memory tells one without.
+/// A peer's election state, from its reply to `DUKE RECOVER`.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) struct Recollection {
     pub(crate) generation: u64,
@@ -27,21 +34,22 @@ pub(crate) struct Recollection {
     pub(crate) config_epoch: u64,
     pub(crate) leader_epoch: u64,
     pub(crate) master: Option<SocketAddr>,
-    /// The lists of Dukes it knows.
+    /// The peer's roster versions.
     pub(crate) roster: RosterReport,
-    /// The data nodes' processes that it knows to have caught up.
+    /// The server processes that the peer knows to have caught up.
     pub(crate) caught_up: Vec<(SocketAddr, String)>,
-    /// Whether it is [bounded](Durability::Bounded) what may be lost, which a new Duke's configuration file may not say yet.
+    /// Whether the durability is [bounded](Durability::Bounded). A new Duke's configuration file may not have that
+    /// setting yet.
     pub(crate) is_bounded: bool,
-    /// Likewise, how many [witnesses](MasterSettings::witnesses) a failover needs.
+    /// The number of [witnesses](MasterSettings::witnesses) that a failover needs, which the file may also lack.
     pub(crate) witnesses: u32,
     pub(crate) gate: Gate,
-    /// What it knows of the history of the data.
+    /// The replication history as the peer knows it.
     pub(crate) history: Option<Record>,
 }
 
 impl Managed {
-    /// Without memory: asks the others for the group's past.
+    /// Sends `DUKE RECOVER` to the peers that are due, while this Duke has no election state.
     pub(crate) fn recover(&mut self) {
         if self.durable.memory {
             return;
@@ -54,7 +62,7 @@ impl Managed {
         }
     }
 
-    /// Another Duke answered what it remembers.
+    /// Handles a peer's reply to `DUKE RECOVER`.
     pub(crate) fn recollection(&mut self, id: &str, reply: &Frame) {
         let Some(items) = reply.as_array() else {
             return;
@@ -119,9 +127,9 @@ impl Managed {
         self.remember();
     }
 
-    /// Takes the group's past once a majority has told it that holds the same list of Dukes, and one of them knows
-    /// that this is in force; this Duke itself does not count. Of two Dukes the other one is enough: this one has never
-    /// voted.
+    /// Completes the recovery once a majority, not counting this Duke, has replied with the same roster as this Duke's,
+    /// and one of them knows that the roster is committed. In a group of two the other Duke is enough, because this one
+    /// has never voted.
     fn remember(&mut self) {
         let roster = &self.durable.roster;
         let version = roster.version();
@@ -148,7 +156,7 @@ impl Managed {
         }
     }
 
-    /// Takes the newest master, the highest epoch and the strictest settings that were told.
+    /// Adopts the newest master, the highest epoch and the strictest settings from the replies.
     fn take_past(&mut self, told: &[Recollection]) {
         let Some(newest) = told
             .iter()

@@ -1,24 +1,26 @@
-//! How a data node came to follow the present master, as far as this Duke saw.
+//! Infers whether a replica has replicated from the current master, even if this Duke never saw its link up.
 //!
-//! A server that lost touch says how long ago, but not with whom, and by a clock of its own. Only its data is evidence.
+//! A replica can connect to a new master and lose it again between two `INFO` requests. Its `INFO` then shows how long
+//! the link has been down, but not to which master, and only by its own clock. The reliable evidence is that its data
+//! changed while it had no other source. This module tracks whether it could have had one.
 
 use crate::info::Info;
 
-/// How a node came to the present master in its reign.
+/// How a server came to follow the master during the current term.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub(crate) enum Arrival {
-    /// It has been in touch with that address all along: its connection may be older than the reign.
+    /// Its link to the master's address was never seen down, so the connection may predate this term.
     #[default]
     Unseen,
     /// It follows another address.
     Elsewhere,
-    /// It follows the master, and has no connection of before this reign: whatever it gets from now on is that one's, unless
-    /// somebody leads it astray and back unseen.
+    /// It follows the master, and has no connection from before this term. Any new data comes from this master, unless
+    /// the server is pointed elsewhere and back between two polls.
     Seen,
 }
 
 impl Arrival {
-    /// The node says this of itself, and `follows` the present master or not.
+    /// The state after an `INFO`. `follows` is whether that names the current master.
     pub(super) fn after(self, info: &Info, follows: bool) -> Self {
         match self {
             _ if !follows => Self::Elsewhere,
@@ -27,8 +29,8 @@ impl Arrival {
         }
     }
 
-    /// Whether a node that had arrived so when it said one thing, and follows the master when it says the next, was in touch with
-    /// it in between. One that followed nothing had no connection either.
+    /// Whether a server replicated from the master between two `INFO` replies. `self` is its state at `one`, and it
+    /// follows the master at `next`. A server that had no master at `one` had no older connection either.
     pub(super) fn was_in_touch_between(self, one: &Info, next: &Info) -> bool {
         let has_got_more = next.offset > one.offset || next.lineage.now != one.lineage.now;
         let has_no_other_source =

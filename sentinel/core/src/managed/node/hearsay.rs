@@ -1,4 +1,8 @@
-//! What a master tells of its replicas. One that is out of a Duke's sight may be dead, or may go on with the master: only that knows.
+//! Bounds how much data an unreachable replica has, from the list of replicas in the master's `INFO`.
+//!
+//! A replica that this Duke cannot reach may be dead, or may still be replicating. Only the master knows which. The
+//! offset that the replica acknowledged is a lower bound, and the master's offset when it stopped listing the replica
+//! is an upper bound. If the master then fails, these bounds decide whether the failover waits for that replica.
 
 use std::net::SocketAddr;
 
@@ -8,23 +12,23 @@ use crate::{
     info::{Follower, Info, Role},
 };
 
-/// An offset in the history of this name.
+/// A replication ID and an offset in it.
 #[derive(Debug, Eq, PartialEq)]
 struct Place(String, u64);
 
-/// The most that a node may have got. One that is connected can catch up on anything between two questions.
+/// The most data that a server may have. A connected replica can catch up on any amount between two polls.
 #[derive(Debug, Default, Eq, PartialEq)]
 enum Ceiling {
-    /// Whatever the master has.
+    /// Everything that the master has.
     #[default]
     Everything,
-    /// What the master had when it first said that it does not serve this node.
+    /// The master's offset when it first stopped listing this server.
     UpTo(Place),
-    /// There has been no master to get anything from.
+    /// Nothing new, because there has been no master to replicate from.
     Nothing,
 }
 
-/// What a node has got since it last told this Duke what it has.
+/// What a server may have received since its own last `INFO`.
 #[derive(Debug, Default)]
 pub(crate) struct Hearsay {
     acknowledged: Option<Place>,
@@ -32,7 +36,7 @@ pub(crate) struct Hearsay {
 }
 
 impl Hearsay {
-    /// The node says this of itself, while its group `has_master` or has none.
+    /// Resets the bounds on the server's own `INFO`. `has_master` is whether the group's master is up.
     pub(super) fn record_own_word(&mut self, info: &Info, has_master: bool) {
         if !info.loading && !info.has_read_log() {
             (self.acknowledged, self.ceiling) = (None, Ceiling::Nothing);
@@ -42,13 +46,13 @@ impl Hearsay {
         }
     }
 
-    /// How far it has got at least.
+    /// The lower bound of its position.
     pub(crate) fn acknowledged(&self, history: &History) -> Option<Position> {
         let Place(name, offset) = self.acknowledged.as_ref()?;
         history.position_in(name, *offset)
     }
 
-    /// How far it has got at most.
+    /// The upper bound of its position.
     pub(crate) fn ceiling(&self, history: &History) -> Option<Position> {
         match &self.ceiling {
             Ceiling::Everything => Some(Position::END),
@@ -59,17 +63,17 @@ impl Hearsay {
 }
 
 impl Node {
-    /// Whether it has never told this process of the Duke what it has.
+    /// Whether this Duke has had no `INFO` that shows the server's data since this Duke started.
     pub(crate) fn is_unheard(&self) -> bool {
         self.last_holdings().role == Role::Unknown
     }
 }
 
 impl Nodes {
-    /// The `master` has listed its replicas, which give their `tls_port` for their own if they use TLS.
+    /// Updates the bounds from the replicas in the master's `INFO`. A replica that uses TLS is listed with `tls_port`.
     ///
-    /// One at an address that is no node's, as behind a proxy, may be any node, also one that had left. One without a port is
-    /// no server: `redis-cli --rdb` is listed so.
+    /// An entry with an unknown address, as behind a proxy, could be any server, including one that had disconnected.
+    /// An entry with port 0 is not a server: `redis-cli --rdb` appears that way.
     pub(super) fn record_hearsay(&mut self, master: &Info, tls_port: Option<u16>) {
         let is_at = |it: &Follower, node: SocketAddr| {
             (it.port == node.port() || Some(it.port) == tls_port)

@@ -1,4 +1,9 @@
-//! Finds out what speaks for a silent master ([`crate::group::veto`]): knocks at its host, and asks its replicas how far they are.
+//! Looks for signs that a silent master is still running, and delays its failover if there are any.
+//!
+//! A server answers nothing while it forks or runs a slow command, and replacing it would cost more than waiting. While
+//! the master is silent, this Duke therefore opens TCP connections to its host, polls the replicas to see whether their
+//! offsets still advance, and records `BUSY` replies and the agent's reports. Each such sign is a
+//! [veto](crate::group::veto), which extends the timeout by a bounded amount.
 
 use std::{net::SocketAddr, time::Duration};
 
@@ -17,14 +22,14 @@ use crate::{
 };
 
 impl Node {
-    /// Since when it has been silent, unless it was found down for that: no veto takes that back. One that is down because it
-    /// is gone may still become silent, which is stronger evidence.
+    /// Since when it has been silent. `None` once it is down for silence or a lost role, which no veto reverses. A
+    /// server that is down because its process is gone is still timed, because silence is the stronger evidence.
     pub(super) fn suspected(&self) -> Option<Time> {
         let is_judged = self.down.is_some() && !self.evidence.may_become_silence();
         self.link.silent_since().filter(|_| !is_judged)
     }
 
-    /// For how long it may be silent.
+    /// How long it may be silent before it is marked as down.
     pub(super) fn allowance(&self, patience: Patience) -> Duration {
         match self.suspected() {
             Some(_) => self.waited(patience),
@@ -32,12 +37,12 @@ impl Node {
         }
     }
 
-    /// Whether it has been silent for longer than that, or its process is gone.
+    /// Whether its silence has exceeded the allowance, or its process is gone.
     pub(crate) fn is_absent(&self, now: Time, patience: Patience) -> bool {
         self.contact.is_gone() || self.link.is_silent(now, self.allowance(patience))
     }
 
-    /// For how long it is waited for in its present silence, or was.
+    /// The timeout for its current or most recent silence, including vetoes.
     pub(crate) fn waited(&self, patience: Patience) -> Duration {
         match self.vetoes.allowance(patience) {
             (span, Some(_)) => span,
@@ -45,7 +50,7 @@ impl Node {
         }
     }
 
-    /// Whether a new connection may hear what the present one does not.
+    /// Whether the link has been silent for so long that a new connection should be tried.
     pub(crate) fn is_link_stale(&self, now: Time, patience: Patience) -> bool {
         let waited = match self.down {
             None => self.vetoes.link_patience(patience),
@@ -54,14 +59,15 @@ impl Node {
         self.link.is_stale(now, waited)
     }
 
-    /// Whether it may only be stalled: who ends connections, or answers with refusals, is not.
+    /// Whether it may merely be stalled. A server that closes connections or returns errors is not, unless it is at
+    /// `maxclients`.
     fn may_be_stalled(&self) -> bool {
         let has_spoken = self.link.refusal.is_some() || self.link.replied > self.link.answered;
         self.is_saturated || (self.contact == Contact::Usual && !has_spoken)
     }
 
-    /// It answered PING; `master` is how long it may be silent, if it is the master. A script speaks only for that one: nobody
-    /// waits for a replica that runs one, and none is missed before down-after.
+    /// Handles a reply to `PING`. `master` holds the timeouts if this server is the master. Only the master gets a
+    /// longer timeout for a running script, or a shorter one for fast replies.
     pub(crate) fn ponged(&mut self, now: Time, reply: &Frame, master: Option<Patience>) {
         let is_busy = reply
             .as_error()
@@ -69,7 +75,8 @@ impl Node {
         let waited = now.since(self.link.silent_since().unwrap_or(now));
         if self.record_pong(now, reply) {
             if self.vetoes.is_any() {
-                // It stood still, and the other answers are right behind this one: without the veto they would be overdue.
+                // The server was stalled, and its other replies are about to arrive. Without the veto they would count
+                // as overdue.
                 self.link.redate_pings(now);
             }
             self.vetoes.reset();
@@ -85,7 +92,7 @@ impl Node {
 }
 
 impl Managed {
-    /// How long data nodes may be silent.
+    /// The limits on a server's silence.
     pub(crate) fn patience(&self) -> Patience {
         let settings = self.master_settings();
         Patience {
@@ -94,14 +101,14 @@ impl Managed {
         }
     }
 
-    /// When the master's silence is to be looked into next.
+    /// When to probe the silent master's host next.
     pub(crate) fn host_probe_deadline(&self) -> Option<Time> {
         let (master, down_after) = (self.master()?, self.master_settings().down_after);
         let timeout = master.latency.timeout(down_after);
         Some(master.vetoes.next_host_probe(master.suspected()?, timeout))
     }
 
-    /// Takes note of what speaks for a silent master, tells of it, and asks again when that is due.
+    /// Records the vetoes for a silent master, publishes `+veto`, and starts the next probe when it is due.
     pub(crate) fn probe_host(&mut self) {
         let (now, patience) = (self.now, self.patience());
         let suspected = self
@@ -130,7 +137,8 @@ impl Managed {
         let knocks = may_be_stalled && !master.vetoes.has_host_answered();
         let news = master.vetoes.news(now.since(since), patience);
         if is_due {
-            // Clients that go on coming fill the queue of a server that stands still. Its agent has one of its own.
+            // New clients can fill the listen queue of a stalled server. Its agent has a separate queue, so later
+            // probes try that too.
             let agent = SocketAddr::new(address.ip(), AGENT_PORT);
             let agent = master.vetoes.is_knock_unheard().then_some(agent);
             master.vetoes.probe_host(now);
@@ -156,7 +164,7 @@ impl Managed {
         }
     }
 
-    /// A node's host refused the connection by which it was knocked at.
+    /// Handles a probe that the server's host refused.
     pub(crate) fn host_refused(&mut self, address: SocketAddr) {
         let is_awaited = |node: &&mut Node| node.suspected().is_some();
         if let Some(node) = self.nodes.get_mut(&address).filter(is_awaited) {
@@ -164,7 +172,7 @@ impl Managed {
         }
     }
 
-    /// A node's host took the connection by which it was knocked at.
+    /// Handles a probe that the server's host accepted.
     pub(crate) fn host_answered(&mut self, address: SocketAddr, link: LinkId) {
         self.links.close(&mut self.outbox, link);
         let is_master = self.durable.master == Some(address);

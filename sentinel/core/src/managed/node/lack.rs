@@ -1,21 +1,23 @@
-//! Whether a data node's process has caught up with its master.
+//! Tracks whether a server's process has caught up with the master since it started.
 //!
-//! One that has not may lack writes that a process before it confirmed, and nothing in its INFO says so: its link is up a moment
-//! before it has the rest. So no process is a witness until it was seen to have caught up. A Duke writes that down
-//! ([`Durable::caught_up`](crate::Durable::caught_up)), and tells it to one that recovers.
+//! A restarted replica may lack writes that it confirmed before the restart, and its `INFO` does not show that: the
+//! link is reported as up shortly before the missing data arrives. A process therefore counts as a witness, a server
+//! that vouches for confirmed writes in a failover, only once it has reached an offset that the master reported after
+//! the process was first seen. The result is persisted in [`Durable::caught_up`](crate::Durable::caught_up), and passed
+//! on to Dukes that recover their state.
 
 use super::{Node, Nodes};
 use crate::info::Info;
 
-/// What a restarted server may lack: it has what its disk had, and gets the rest a moment after it is in touch with its master.
+/// The data that a restarted server must receive before it has caught up.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(crate) struct Lack {
-    /// The master's history and how far that went, by an INFO that was asked for after this process was first heard.
+    /// The master's replication ID and offset, from an `INFO` requested after this process was first seen.
     written: Option<(String, u64)>,
 }
 
 impl Lack {
-    /// Keeps the master's first offset, and a later one only if the master has begun another history.
+    /// Keeps the master's first offset as the target, and replaces it only if the master's replication ID changes.
     fn measure(&mut self, master: &Info) {
         let name = &master.lineage.now;
         if self.written.as_ref().is_none_or(|(known, _)| known != name) {
@@ -32,14 +34,15 @@ impl Lack {
 }
 
 impl Node {
-    /// Whether it has all that it ever had: it was not restarted, or has caught up since, and has given nothing up for a copy.
+    /// Whether it still has all the data that it ever had: it has not restarted or has caught up since, and has not
+    /// discarded its data for a full sync.
     pub(crate) fn has_lived_on(&self) -> bool {
         self.lacks.is_none() && self.info.has_data_left() && !self.info.copying
     }
 }
 
 impl Nodes {
-    /// The `master` has said how much there is to have.
+    /// Sets each restarted server's target from the master's `INFO`, and clears those that have been reached.
     pub(super) fn measure_lacks(&mut self, master: &Info) {
         for Node { lacks, info, .. } in self.values_mut() {
             lacks.take_if(|lack| {

@@ -1,4 +1,8 @@
-//! Asks the data nodes of a closed group for INFO, and takes their answers to the parts that they concern.
+//! Polls the data servers with `INFO`, and updates the group's state from the replies.
+//!
+//! A server in its expected role is polled once a second, and more often while it is syncing or the master is failing
+//! or being replaced. The replies reveal restarts, role changes and the replication history. What cannot be learned
+//! again after the master has died is persisted: its run ID, the history, and which replicas had caught up.
 
 use std::{net::SocketAddr, ops::Range, time::Duration};
 
@@ -17,20 +21,21 @@ use crate::{
     time::Time,
 };
 
-/// Between two INFOs of a node where all is well.
+/// The `INFO` interval for a server in its expected role.
 const INFO_PERIOD: Duration = Duration::from_secs(1);
-/// Between two INFOs of a node while something changes.
+/// The `INFO` interval while a server or the group is changing.
 const INFO_QUICK: Duration = Duration::from_millis(100);
 
 impl Node {
-    /// The time in which it said what it is: from that question until `now`, after the beginning of time.
+    /// The interval in which the server produced its `INFO`: from the request until `now`, as offsets from the clock's
+    /// origin.
     pub(crate) fn said_before(&self, now: Time) -> Range<Duration> {
         self.asked.since(Time::default())..now.since(Time::default())
     }
 }
 
 impl Managed {
-    /// Asks the nodes for INFO whose turn has come.
+    /// Requests `INFO` from each server that is due.
     pub(crate) fn refresh_info(&mut self) {
         let is_due = |node: &Node| node.link.reached().is_some() && node.next_info <= self.now;
         for address in self.nodes.select(is_due) {
@@ -52,7 +57,7 @@ impl Managed {
         }
     }
 
-    /// Whether a node has the role that it should have, and nothing is about to change that.
+    /// Whether a server has its expected role, has caught up, and no master change is running.
     fn is_settled(&self, node: &Node) -> bool {
         match self.durable.master.filter(|_| !self.master_change.is_on()) {
             Some(master) if master == node.address => node.is_master(),
@@ -61,7 +66,8 @@ impl Managed {
         }
     }
 
-    /// When a settled node is asked again. Replicas are sooner while only they can tell what the master writes.
+    /// When to poll a settled server next. Replicas are polled sooner while the master is silent or down, because only
+    /// they can show what it writes.
     fn next_turn(&self, node: SocketAddr) -> Time {
         let beat = self.now.beat(INFO_PERIOD);
         match self.master().filter(|master| master.address != node) {
@@ -73,7 +79,7 @@ impl Managed {
         }
     }
 
-    /// Asks a node for INFO now, and again at `next`.
+    /// Requests `INFO` from a server now, and schedules the following request for `next`.
     pub(crate) fn request_info(&mut self, address: SocketAddr, next: Time) {
         self.request_cluster_state(address);
         self.ask_node(address, Purpose::Info(self.now), &["INFO"]);
@@ -82,21 +88,21 @@ impl Managed {
         }
     }
 
-    /// Forgets what a node said of itself, because it was said before something changed.
+    /// Invalidates a server's `INFO`, because it predates a change.
     pub(crate) fn invalidate_info(&mut self, address: SocketAddr) {
         if let Some(node) = self.nodes.get_mut(&address) {
             node.invalidate(self.now);
         }
     }
 
-    /// Has the master asked for INFO at once.
+    /// Makes an `INFO` request to the master due now.
     pub(crate) fn refresh_master(&mut self) {
         if let Some(master) = self.durable.master.and_then(|at| self.nodes.get_mut(&at)) {
             master.refresh_at(self.now);
         }
     }
 
-    /// A node answered INFO, which it was `asked` then.
+    /// Handles a server's reply to the `INFO` that was requested at `asked`.
     pub(crate) fn info_answered(&mut self, address: SocketAddr, asked: Time, reply: &Frame) {
         if let Some((node, error)) = self.nodes.get_mut(&address).zip(reply.as_error()) {
             node.info.record_error(error);
@@ -134,13 +140,13 @@ impl Managed {
                     .told_by_replica(&info.lineage, info.offset, heard, asked_again);
         }
         if node.is_master() && node.data_state == DataState::Former {
-            // It may have taken writes that no other node has.
+            // A former master may have accepted writes that no other server has.
             self.history.told_by_former_master(&node.info);
         }
         if update.is_unmeasured
             && let Some(master) = self.durable.master.and_then(|at| self.nodes.get_mut(&at))
         {
-            // An answer that is on its way may be older than the former process's last confirmation.
+            // A reply already in flight may predate the last write that the server confirmed before its restart.
             master.link.ignore_pending(Purpose::is_info);
         }
         if needs_master {
@@ -165,17 +171,17 @@ impl Managed {
         self.master_change.heard(address);
     }
 
-    /// Whether the master has become another server's replica. It passes that one's history on to its own replicas, so what they
-    /// name is not the history of its reign.
+    /// Whether the master has become another server's replica. Its own replicas then report that server's replication
+    /// ID, which must not be recorded as the group's history.
     fn is_master_chained(&self) -> bool {
-        // Out of reach it may have been made master again.
+        // A disconnected master may have been promoted again since its last `INFO`.
         let master = self.master().filter(|master| master.link.up().is_some());
         let follows = master.map(|master| Follows::of(&master.info.role));
         self.master_role.is_lost() && follows == Some(Follows::Another)
     }
 
-    /// Whether the process that says this is known to have caught up: it is on record, or a leader has set it aside, as is done
-    /// with witnesses only.
+    /// Whether the process behind this `INFO` is known to have caught up. Either that is recorded, or a leader has set
+    /// it aside, which leaders do only with witnesses.
     fn has_caught_up(&self, address: SocketAddr, info: &Info) -> bool {
         let is_first = |node: &Node| node.info.run_id.is_empty() && !info.role.is_blank();
         let is_trusted = self.broken.is(Mutant::TrustUnseenProcesses)
@@ -185,14 +191,15 @@ impl Managed {
             || is_trusted
     }
 
-    /// Whether a node's process, as it was heard last, has all that any before it has confirmed.
+    /// Whether a server's process, as last seen, has every write that was confirmed at its address before it started.
     pub(crate) fn is_caught_up(&self, node: &Node) -> bool {
         let is_restarted_master =
             self.durable.master == Some(node.address) && self.master_role.is_lost();
         self.is_settled(node) && !is_restarted_master
     }
 
-    /// Writes down that a node's process has caught up, if that is news and no election would have to wait for the disk.
+    /// Persists that a process has caught up, in groups with witnesses. Skipped while the master is down, so that an
+    /// election does not wait for this write.
     fn remember_caught_up(&mut self, address: SocketAddr) {
         let is_wanted = self.master_settings().witnesses > 0 && self.master_down().is_none();
         let node = self.nodes.get(&address).filter(|_| is_wanted);
@@ -206,7 +213,7 @@ impl Managed {
         }
     }
 
-    /// A replica that is in touch with a master that is gone may not have noticed yet: it is asked again soon.
+    /// Polls a replica again soon if it still reports a link to a master that is gone. It may not have noticed yet.
     fn refresh_witness(&mut self, replica: SocketAddr) {
         let soon = self
             .death_told()
@@ -219,7 +226,8 @@ impl Managed {
         }
     }
 
-    /// The master said what it is; `process` is the one that said so.
+    /// Updates the master's role and history from its `INFO`. `process` is whether the reply came from the known
+    /// process.
     fn master_informed(&mut self, address: SocketAddr, process: Process) {
         let now = self.now;
         let Some(node) = self.nodes.get(&address) else {
@@ -228,8 +236,8 @@ impl Managed {
         let was_lost = self.master_role.is_lost();
         let follows = Follows::of(&node.info.role);
         self.master_role.told(now, process, follows);
-        // Servers start as replicas of nothing: one that restarted and takes writes was made master again by a
-        // leader this Duke has not heard of yet, and what it has now is what goes on.
+        // Every server starts as a replica. If a restarted one is a master, a leader that this Duke has not heard from
+        // has promoted it again, and its current data is the group's data.
         if node.is_master() {
             let (info, said) = (&node.info.clone(), node.said_before(now));
             self.history
@@ -242,15 +250,15 @@ impl Managed {
                 self.remember_history();
             }
         }
-        // To follow another server is no sign of a restart.
+        // Following another server does not imply a restart.
         let has_restarted = process == Process::Other || follows != Follows::Another;
         if self.master_role.is_lost() && !was_lost && has_restarted {
             self.publish_node("+reboot", address);
         }
     }
 
-    /// Writes the history down if a restart would cost this Duke its name, or the knowledge that a node lags. Not during an election,
-    /// which needs the disk.
+    /// Persists the history if a restart of this Duke would otherwise lose the replication ID, or the knowledge that a
+    /// replica lags. Skipped during an election, which needs the disk.
     fn remember_history(&mut self) {
         if self.master_change.is_on() || self.waits_for_another() {
             return;
@@ -264,7 +272,7 @@ impl Managed {
         }
     }
 
-    /// Writes down which process is the master, if that is news.
+    /// Persists the master's run ID and configuration file if they have changed.
     pub(crate) fn remember_process(&mut self) {
         let Some(Node { address, info, .. }) =
             self.durable.master.and_then(|at| self.nodes.get(&at))

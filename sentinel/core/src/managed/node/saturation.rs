@@ -1,8 +1,10 @@
-//! A master at `maxclients` rejects a Duke's connection but still serves its clients. Replacing it would lose their writes, because
-//! no Duke could connect to demote it. Such a rejection therefore counts as a sign of life.
+//! Prevents a failover of a master that has only reached `maxclients`.
 //!
-//! Without TLS the server sends an error first. With TLS it only closes the connection, as a proxy in front of a dead server does,
-//! so a replica has to confirm that the master is running.
+//! Such a master rejects a Duke's connection but still serves its existing clients. Replacing it would lose their
+//! writes, because no Duke could connect to demote it. The rejection therefore counts as a sign of life.
+//!
+//! Without TLS, the server sends an error before it closes the connection. With TLS it only closes it, just as a proxy
+//! in front of a dead server would, so a replica must confirm that the master is running.
 
 use std::{net::SocketAddr, time::Duration};
 
@@ -11,7 +13,8 @@ use duke_resp::Frame;
 use super::Node;
 use crate::{input::LinkError, managed::Managed, time::Time};
 
-/// How recently a replica must have heard the master, and have reported that. Both happen once a second.
+/// The maximum age of a replica's last contact with the master, and of the `INFO` that reports it. Both happen once a
+/// second.
 const RECENT: Duration = Duration::from_secs(2);
 
 /// Whether this is the reply of a server at `maxclients`.
@@ -29,7 +32,7 @@ impl Node {
 }
 
 impl Managed {
-    /// A connection to a node failed before the login was accepted.
+    /// Handles a connection to a server that failed before the login was accepted.
     pub(in crate::managed) fn connection_failed(&mut self, address: SocketAddr, error: LinkError) {
         let is_rejected = matches!(error, LinkError::Closed | LinkError::Reset);
         if is_rejected && self.is_heard_by_replica(address) {
@@ -37,7 +40,7 @@ impl Managed {
         }
     }
 
-    /// A node rejected the connection with the error for `maxclients`.
+    /// Handles a server's `maxclients` error.
     pub(in crate::managed) fn client_limit_reported(&mut self, address: SocketAddr) {
         // A master that is already down may have restarted. Only a replica can show that it has not.
         if self.master_down().is_none() || self.is_heard_by_replica(address) {

@@ -1,41 +1,43 @@
-//! Whoever is refused: counted for monitoring, and told in the log, which nobody can fill by that.
+//! Counts failed logins and TLS handshakes for the metrics, and logs those of incoming connections.
+//!
+//! Logging is limited to one line a second, so that an unauthenticated client cannot flood the log.
 
 use std::{net::SocketAddr, time::Duration};
 
 use crate::time::Time;
 
-/// Between two lines about strangers: those who come more often are counted in the next one.
+/// The minimum interval between log lines. The next line reports how many failures were skipped.
 const LOG_PERIOD: Duration = Duration::from_secs(1);
 
-/// Those who were refused since this Duke started.
+/// The authentication failures since this Duke started.
 #[derive(Debug, Default)]
 pub(crate) struct Strangers {
     /// Logins with a wrong password or proof.
     pub(crate) logins: u64,
-    /// TLS handshakes that failed, as without a certificate of the group's authority where one is asked for.
+    /// Failed TLS handshakes of clients, for example without a required certificate from the group's CA.
     pub(crate) handshakes: u64,
-    /// Those whom this Duke called: they had another password, or a certificate that it does not trust.
+    /// Outgoing connections that failed because of a wrong password or an untrusted certificate.
     pub(crate) called: u64,
-    /// When the log was told last.
+    /// When the last line was logged.
     told: Option<Time>,
-    /// How many it was not told of.
+    /// The failures since then that were not logged.
     untold: u64,
 }
 
 impl Strangers {
-    /// Somebody gave a wrong password, or proved none.
+    /// Records a login with a wrong password or proof.
     pub(crate) fn fail_to_log_in(&mut self, now: Time, from: SocketAddr, why: &str) {
         self.logins = self.logins.saturating_add(1);
         self.tell(now, from, why);
     }
 
-    /// Somebody's handshake failed.
+    /// Records a client's failed TLS handshake.
     pub(crate) fn fail_to_shake_hands(&mut self, now: Time, from: SocketAddr, why: &str) {
         self.handshakes = self.handshakes.saturating_add(1);
         self.tell(now, from, why);
     }
 
-    /// Whoever was called is a stranger. The log is told by the link.
+    /// Counts an outgoing connection that failed authentication. The link logs it.
     pub(crate) fn be_called(&mut self) {
         self.called = self.called.saturating_add(1);
     }

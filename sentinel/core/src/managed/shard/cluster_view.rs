@@ -1,4 +1,7 @@
-//! A server's view of the cluster, read from `CLUSTER NODES`.
+//! One server's view of the cluster, parsed from `CLUSTER NODES`: its own role, its shard's slots and the other nodes.
+//!
+//! Views spread by gossip and can be outdated. A promoted replica claims the slots in its own view, so Duke checks that
+//! view before it promotes the replica.
 
 use duke_resp::cluster_nodes::{self, Node};
 

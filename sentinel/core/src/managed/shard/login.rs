@@ -1,8 +1,9 @@
-//! The value of a server's `masteruser`, which is how a Duke detaches a server in Cluster mode.
+//! Encodes in a server's `masteruser` setting that a Duke has detached it from its master in Cluster mode.
 //!
-//! `REPLICAOF` is refused there. A user that does not exist keeps a replica from its master just as well, whichever master gossip
-//! gives it, and every Duke can read it. The value holds the address that the server would follow outside Cluster mode, and the
-//! settings to restore: `detached,127.0.0.1:1,paused,10,replica`.
+//! Cluster mode rejects `REPLICAOF`. A user that does not exist stops replication just as well, whichever master gossip
+//! assigns, and every Duke can read the setting. The value holds the address that the server would follow outside
+//! Cluster mode, whether its writes are paused, and the ping period and user to restore:
+//! `detached,127.0.0.1:1,paused,10,replica`.
 
 use std::{fmt, net::SocketAddr};
 

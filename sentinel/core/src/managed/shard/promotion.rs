@@ -1,9 +1,11 @@
-//! Which servers of a shard may be promoted, and which ones a promotion removes from the cluster.
+//! Decides which servers of a shard may be promoted in Cluster mode, and which ones a promotion removes from the
+//! cluster.
 //!
-//! The cluster follows the master with the highest config epoch, and those epochs are not ordered like the Dukes'. A server that an
-//! earlier leader promoted unnoticed could depose its successor and erase that one's writes. So a leader first disconnects earlier
-//! leaders from the servers that it reaches, and its promotion forgets the servers that it does not reach. A leader that has been
-//! disconnected from a server needs a new election to promote it.
+//! The cluster follows the master with the highest config epoch, and those epochs are not ordered like the Dukes'
+//! epochs. A server that an earlier leader promoted unnoticed could therefore depose its successor and erase the
+//! successor's writes. To prevent that, a leader first disconnects earlier leaders from the servers that it can reach,
+//! and its promotion sends `CLUSTER FORGET` for those that it cannot reach. A leader that has been disconnected from a
+//! server needs a new election to promote it.
 
 use std::net::SocketAddr;
 
@@ -75,7 +77,7 @@ impl Managed {
         }
     }
 
-    /// Whether this leader's connection to a replica is younger than its candidacy.
+    /// Whether this leader's connection to a replica was established after its candidacy began.
     fn was_reconnected(&self, node: &Node) -> bool {
         let candidacy = self.shard.as_ref().and_then(|shard| shard.candidacy);
         let leads = |(epoch, _): &(u64, _)| {
@@ -98,7 +100,7 @@ impl Managed {
         (self.promotion_bar(chosen) == Some(Bar::NoMember)).then_some(chosen.address)
     }
 
-    /// Whether another leader may have been elected since the master was.
+    /// Whether another leader may have been elected between the master's epoch and `epoch`.
     fn is_contested(&self, epoch: u64) -> bool {
         epoch > self.durable.config_epoch.saturating_add(1)
     }
@@ -123,7 +125,8 @@ impl Managed {
     ) -> Option<Vec<transaction::Command>> {
         let (shard, node) = (self.shard.as_ref()?, self.nodes.get(&address)?);
         let report = shard.servers.report(address)?;
-        // A lost connection may be a later leader's doing, whose master a second attempt would depose.
+        // Promote only once per epoch. A later leader may have closed the connection, and a second attempt would depose
+        // its master.
         if shard.last_promotion == Some((epoch, address)) || self.promotion_bar(node).is_some() {
             return None;
         }

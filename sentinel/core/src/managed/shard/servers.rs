@@ -1,4 +1,9 @@
-//! What each server of a shard reported with its last `INFO`: its view of the cluster, and its replication login.
+//! Keeps each server's view of the cluster and its replication login, which Cluster mode reads together with every
+//! `INFO`.
+//!
+//! With these, the module rewrites the `INFO` to what the server would report outside Cluster mode, so that the
+//! ordinary failover rules apply unchanged. It also detects servers that others have removed with `CLUSTER FORGET`,
+//! which must not be promoted.
 
 use std::{
     collections::BTreeMap,
@@ -8,7 +13,7 @@ use std::{
 use super::{cluster_view::ClusterView, login::Login};
 use crate::info::{Info, Role};
 
-/// The master of a server that has just started.
+/// The master address that stands for "no master", as on a server that has just started.
 pub(super) const PLACEHOLDER: SocketAddr =
     SocketAddr::new(std::net::IpAddr::V4(Ipv4Addr::LOCALHOST), 1);
 
@@ -20,13 +25,13 @@ pub(super) struct Report {
 
 #[derive(Debug, Default)]
 struct Server {
-    /// Replies that wait for the `INFO` behind them.
+    /// Replies that are kept until the `INFO` of the same poll arrives.
     early_view: Option<ClusterView>,
     early_login: Option<Login>,
     /// The last complete report, which may be older than the last `INFO`.
     last_report: Option<Report>,
     is_report_current: bool,
-    /// Another server of the shard has dropped its present ID.
+    /// Whether another server of the shard has dropped this server's current node ID from its view.
     is_forgotten: bool,
 }
 

@@ -1,7 +1,9 @@
-//! Which slots a shard owns while resharding, and `DUKE SLOTS`.
+//! Tracks which hash slots the shard owns during resharding, and implements `DUKE SLOTS`, with which the operator sets
+//! them.
 //!
-//! During a step the owner of the moving slots is uncertain. A server that is promoted with the wrong slots erases their keys, on
-//! itself or on the other shard, so promotions wait until the operator closes the step or this Duke has seen it finish.
+//! A resharding step moves a set of slots into or out of the shard. While it runs, the owner of those slots is
+//! uncertain. A server that is promoted with the wrong slots erases their keys, on itself or on the other shard.
+//! Promotions therefore wait until the operator closes the step, or this Duke has seen it finish.
 
 use std::borrow::Cow;
 

@@ -1,7 +1,9 @@
-//! The transactions that change a server's role in Cluster mode, without their `MULTI` and `EXEC`.
+//! Builds the transactions that detach, reattach and promote a server in Cluster mode, which rejects `REPLICAOF`. The
+//! caller adds `MULTI` and `EXEC`.
 //!
-//! None disconnects applications, which follow `MOVED`. Those of a leader disconnect the other Dukes instead: that drops their
-//! commands in flight, and has them read the server's state again before they send another.
+//! None of them disconnects applications, which follow `MOVED` redirects. Detaching and promoting disconnect the other
+//! Dukes instead. That drops their commands in flight, and forces them to read the server's state again before they
+//! send another.
 
 use std::net::SocketAddr;
 
@@ -42,7 +44,8 @@ fn for_slots(verb: &str, slots: &Slots) -> Option<Command> {
     (!slots.is_empty()).then_some(words)
 }
 
-/// Keeps a server from replicating and from accepting writes. The first reply shows what it was until then.
+/// Stops a server from replicating and from accepting writes. The transaction's first reply is its `INFO` from before
+/// the change.
 pub(super) fn detach(view: &ClusterView, login: &Login, address: SocketAddr) -> Vec<Command> {
     let is_paused = view.is_master || login.is_paused();
     let detached = Login {
@@ -69,8 +72,8 @@ pub(super) fn release(login: &Login) -> Vec<Command> {
     all
 }
 
-/// Releases a replica of `master_id`. Naming its master again has Redis reconnect at once. Valkey ignores that, and reconnects
-/// within a second.
+/// Releases a replica of `master_id`. Repeating `CLUSTER REPLICATE` makes Redis reconnect immediately. Valkey ignores
+/// it, and reconnects within a second.
 pub(super) fn reattach(login: &Login, master_id: &str) -> Vec<Command> {
     let mut all = release(login);
     all.push(command(&["CLUSTER", "REPLICATE", master_id]));

@@ -1,7 +1,7 @@
-//! What a Duke tells monitoring, as text in Prometheus' format.
+//! Renders Duke's metrics in the Prometheus text format.
 //!
-//! Read only, and no more work than an answer to `DUKE STATUS`. Names no address and no other Duke, since anybody may
-//! read it, and since every name would be a series of its own.
+//! Rendering changes no state, and costs no more than `DUKE STATUS`. The metrics contain no addresses or Duke IDs,
+//! because the endpoint needs no password, and because each label value would create another time series.
 
 use std::{
     collections::BTreeMap,
@@ -10,14 +10,14 @@ use std::{
 
 use crate::{group::evidence::Evidence, managed::Managed};
 
-/// What happened since this Duke started.
+/// Counters since this Duke started.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Tally {
     /// Events published, by name.
     events: BTreeMap<&'static str, u64>,
-    /// How often this process was not run for so long that silence told nothing.
+    /// The number of times this process was stalled for longer than [`STALL`](crate::link::STALL).
     stalls: u64,
-    /// How often it found the master down, by what it went by.
+    /// The number of times this Duke marked the master as down, by evidence.
     findings: BTreeMap<Evidence, u64>,
 }
 
@@ -42,7 +42,7 @@ impl Tally {
     }
 }
 
-/// A text that grows metric by metric.
+/// The output, to which each metric is appended.
 struct Text(String);
 
 impl Text {
@@ -76,7 +76,7 @@ impl Text {
 }
 
 impl Managed {
-    /// Everything that monitoring is told.
+    /// Renders all metrics.
     pub(crate) fn metrics(&self) -> String {
         let mut text = Text(format!(
             "# HELP duke_build_info The version of this Duke\n# TYPE duke_build_info gauge\n\

@@ -1,8 +1,10 @@
-//! The passwords in force: the present ones and, after a change, those before. Not everybody reads a changed
-//! password at the same moment, and nobody is to be refused for that.
+//! The active passwords of managed mode, and their rotation.
 //!
-//! Whoever changes them step by step has no need of that: a user may have several passwords at a time. One that is taken
-//! away while another stays is gone at once.
+//! Pods see a changed Secret at different times. When all of a user's passwords are replaced at once, the previous ones
+//! therefore stay valid for [`OVERLAP`], so that members do not reject each other meanwhile.
+//!
+//! A user can also have several passwords, for a rotation in steps. A password that is removed while another one stays
+//! is revoked immediately. Changes to the clients' passwords always apply immediately.
 
 use std::{collections::BTreeSet, fmt, time::Duration};
 
@@ -11,19 +13,19 @@ use crate::{
     time::Time,
 };
 
-/// How long a password is still taken after it was changed. A changed Secret is in all pods within two minutes.
+/// How long a replaced password stays valid. A changed Secret reaches all pods within two minutes.
 const OVERLAP: Duration = Duration::from_mins(5);
 
-/// The passwords of a closed group.
+/// The passwords for data servers, the operator, other Dukes, agents and clients.
 #[derive(Debug)]
 pub(crate) struct Passwords {
     pub(crate) data: Password,
     pub(crate) admin: Password,
     pub(crate) peer: Password,
     pub(crate) agent: Password,
-    /// Hashes of those by which clients may ask for the master; anybody may if nothing is said of them.
+    /// The hashes of the clients' passwords. `None` if clients need no password.
     clients: Option<BTreeSet<String>>,
-    /// What tells the present ones, but for clients', from others.
+    /// Identifies the current passwords, except the clients'.
     fingerprint: String,
 }
 
@@ -45,17 +47,18 @@ impl Passwords {
         }
     }
 
-    /// What tells those that were read last from others.
+    /// Identifies the passwords that were loaded last, for `DUKE STATUS`.
     pub(crate) fn fingerprint(&self) -> &str {
         &self.fingerprint
     }
 
-    /// Whether clients have to log in before they are told anything.
+    /// Whether clients must authenticate.
     pub(crate) fn are_asked_of_clients(&self) -> bool {
         self.clients.is_some()
     }
 
-    /// Whether a client may log in with this one. Where none is asked for, `default` may give any, as at a server.
+    /// Whether a client may log in with these credentials. As in Redis, `default` may use any password if none is
+    /// required.
     pub(crate) fn admit(&self, user: &str, password: &[u8]) -> bool {
         let is_default = user == "default";
         self.clients.as_ref().map_or(is_default, |lines| {
@@ -64,7 +67,7 @@ impl Passwords {
         })
     }
 
-    /// Takes new ones. Connections that stand are not touched.
+    /// Loads new passwords. Existing connections are not affected.
     pub(crate) fn change(&mut self, now: Time, secrets: Secrets) {
         self.fingerprint = secrets.fingerprint();
         self.data.change(now, &secrets.data);
@@ -77,9 +80,9 @@ impl Passwords {
 
 /// One user's password, or several that are all valid.
 pub(crate) struct Password {
-    /// The one to log in with first.
+    /// The current passwords, with the preferred one first.
     present: Vec<String>,
-    /// Those before, if none of them is left.
+    /// The previous passwords, if the last change replaced all of them.
     former: Vec<String>,
     changed: Time,
 }
@@ -89,12 +92,12 @@ fn owned(file: &str) -> Vec<String> {
 }
 
 impl Password {
-    /// The present ones and those before, however long ago that was.
+    /// The current and previous passwords, regardless of [`OVERLAP`].
     pub(crate) fn all(&self) -> impl Iterator<Item = &str> {
         self.present.iter().chain(&self.former).map(String::as_str)
     }
 
-    /// Those by which others prove now who they are, the present ones first.
+    /// The passwords that are valid at `now`, with the current ones first.
     pub(crate) fn accepted(&self, now: Time) -> Vec<&str> {
         let overlaps = now.since(self.changed) < OVERLAP;
         let former = self.former.iter().filter(|_| overlaps);
@@ -111,7 +114,7 @@ impl Password {
             return;
         }
         let before = std::mem::replace(&mut self.present, present);
-        // Whoever knew those before knows one of these, too: what is missing was taken away on purpose.
+        // If a password was kept, members can still use that one, and the others were removed deliberately.
         let overlaps = before
             .iter()
             .any(|password| self.present.contains(password));

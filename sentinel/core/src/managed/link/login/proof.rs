@@ -1,5 +1,8 @@
-//! Dukes and agents prove that they know the group's password, and so does this Duke to them: what it says when
-//! it connects to another Duke, and what it answers to whoever connects to it. The exchange is that of `duke-proof`.
+//! Mutual authentication with other Dukes and with agents, by challenge and response.
+//!
+//! Both sides exchange names and nonces with `DUKE CHALLENGE`, and then prove with `DUKE PROVE` that they know the
+//! password. The password itself is never sent, so a process that has taken over a member's IP address does not receive
+//! it. This module implements both the connecting and the accepting side. The crate `duke-proof` defines the format.
 
 use duke_proof::{Exchange, Nonce, Party, Side, User};
 use duke_resp::Frame;
@@ -17,9 +20,9 @@ use crate::{
 };
 
 impl Managed {
-    // --- to another Duke ---
+    // --- outgoing connections ---
 
-    /// A connection to another Duke stands: whoever is there is asked who it is, and nothing else yet.
+    /// Sends `DUKE CHALLENGE` on a new link to another Duke. Nothing else is sent until it replies.
     pub(super) fn challenge(&mut self, peer: &str, id: LinkId) {
         let ours = self.party();
         let words = ours.challenge(User::Duke);
@@ -32,7 +35,8 @@ impl Managed {
         }
     }
 
-    /// It said who it is, and what we have to prove. Questions follow our proof at once.
+    /// Handles the reply to `DUKE CHALLENGE`: checks the peer's ID and sends this Duke's proof. Requests may follow it
+    /// immediately.
     pub(in crate::managed) fn challenged(
         &mut self,
         name: &str,
@@ -50,7 +54,7 @@ impl Managed {
             Err(refusal) => return self.turned_away(&Owner::Peer(name.to_owned()), id, refusal),
         };
         let (now, nonces) = (self.now, [ours, theirs]);
-        // The other side may have read a changed password already, or not yet.
+        // Send a proof for every valid password, because the peer may or may not have loaded a changed one.
         let words = self
             .exchange(name, nonces)
             .prove(&self.passwords.peer.accepted(now));
@@ -66,7 +70,7 @@ impl Managed {
         peer.connected(now);
     }
 
-    /// It answered our proof, with its own if it took ours.
+    /// Handles the reply to `DUKE PROVE`, which is the peer's own proof if it accepted this Duke's.
     pub(in crate::managed) fn proved(
         &mut self,
         name: &str,
@@ -83,7 +87,7 @@ impl Managed {
         self.turned_away(&owner, id, refusal(reply, &[]));
     }
 
-    /// The exchange with another Duke to which this one connected.
+    /// The parameters of an exchange that this Duke initiated.
     fn exchange(&self, id: &str, [ours, theirs]: [Nonce; 2]) -> Exchange {
         let party = |name: &str, nonce| Party {
             name: name.to_owned(),
@@ -97,7 +101,7 @@ impl Managed {
         }
     }
 
-    /// What this Duke says of itself in a new exchange.
+    /// This Duke's ID with a fresh nonce.
     fn party(&mut self) -> Party {
         Party {
             name: self.durable.id.clone(),
@@ -105,9 +109,9 @@ impl Managed {
         }
     }
 
-    // --- to whoever connected ---
+    // --- incoming connections ---
 
-    /// `DUKE CHALLENGE user name nonce`: somebody wants to prove who it is, and to know who this is.
+    /// `DUKE CHALLENGE user name nonce`: starts an exchange, and returns this Duke's ID and nonce.
     pub(in crate::managed) fn take_challenge(
         &mut self,
         client: ClientId,
@@ -131,8 +135,8 @@ impl Managed {
         answer
     }
 
-    /// `DUKE PROVE proof …`: it proves that it knows the password, and so does this Duke. Each challenge is good
-    /// for one attempt.
+    /// `DUKE PROVE proof …`: verifies the client's proof, and returns this Duke's own. Each challenge allows one
+    /// attempt.
     pub(in crate::managed) fn take_proof(&mut self, client: ClientId, words: Words<'_>) -> Frame {
         let Some(exchange) = self.session(client).take_challenge() else {
             return Frame::error("ERR there is nothing to prove: send DUKE CHALLENGE first");
