@@ -104,7 +104,7 @@ fn everything_speaks_of_one_version() {
         let text = fs::read_to_string(path(file)).unwrap();
         assert!(text.contains(image::OPERATOR), "{file}");
     }
-    for file in ["README.md", "docs/installation.md", "docs/upgrades.md"] {
+    for file in ["docs/installation.md", "docs/upgrades.md"] {
         assert!(
             read(file).contains(&format!("/pipelineoperator:{tag}")),
             "{file}"

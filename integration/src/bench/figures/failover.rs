@@ -20,6 +20,8 @@ use crate::{cluster::Cluster, verify::clients};
 
 /// The fewest samples in a published row. Rows with data take no more, because each needs a full sync.
 const FEWEST: usize = 3;
+/// The events that the README shows, for the smallest data size.
+const HEADLINE: [Event; 3] = [Event::KilledProcess, Event::Deletion, Event::NodeLoss];
 
 /// A Pipeline's series and then Sentinel's, at one data size.
 type Comparison = [(Series, Vec<Sample>); 2];
@@ -53,14 +55,14 @@ fn section(comparisons: &[Comparison]) -> Result<Section> {
     let head = ["Event", "Pipeline", "Its Service", "Sentinel"];
     let lost = ["Pipeline lost", "Sentinel lost"];
     let mut table = Table::new(&[&head[..], &lost, &["Samples"]].concat());
-    let mut headline = Table::new(&[&head[..], &lost].concat());
+    let mut headline = Table::new(&head);
     let mut recovery = Table::new(&[
         "Seconds until two replicas are in sync",
         "Pipeline",
         "Sentinel",
     ]);
     let mut bars = Vec::new();
-    for comparison in comparisons {
+    for (index, comparison) in comparisons.iter().enumerate() {
         let megabytes = comparison[0].0.megabytes;
         for event in Event::ALL {
             let sides = comparison.each_ref().map(|(series, samples)| {
@@ -75,15 +77,14 @@ fn section(comparisons: &[Comparison]) -> Result<Section> {
             let lost = sides.each_ref().map(|it| lost_writes(it).to_string());
             let label = label(event, megabytes);
 
-            let cells = gaps.iter().map(|it| spread(it)).chain(lost.clone());
+            let cells = gaps.iter().map(|it| spread(it)).chain(lost);
             table.add(
                 &label,
                 cells.chain([format!("{}/{}", ours.len(), theirs.len())]),
             );
-            headline.add(
-                &label,
-                medians.iter().map(|it| format!("{it} ms")).chain(lost),
-            );
+            if index == 0 && HEADLINE.contains(&event) {
+                headline.add(&label, medians.iter().map(|it| format!("{it} ms")));
+            }
             if megabytes > 0 {
                 recovery.add(
                     &label,
@@ -158,8 +159,9 @@ mod tests {
                 text.contains(&format!("| {label} | 1.50 | 1.50 |")),
                 "{text}"
             );
-            let row = format!("| {label} | 30 ms | 50 ms | 20 ms | 0 | 8 |");
-            assert!(headline.iter().any(|it| it.contains(&row)), "{headline:?}");
+            let row = format!("| {label} | 30 ms | 50 ms | 20 ms |\n");
+            let is_shown = headline.iter().any(|it| it.contains(&row));
+            assert_eq!(is_shown, HEADLINE.contains(&event), "{headline:?}");
         }
         Ok(())
     }

@@ -88,10 +88,7 @@ pub(super) async fn measure(
             .await?,
     };
     peer.deployment.scene().close().await?;
-    Ok(Section {
-        headline: Some(results.headline()),
-        ..Section::of(&results.tables())
-    })
+    Ok(Section::of(&results.tables()))
 }
 
 /// A Pipeline or the Sentinel deployment, which loses its master's node repeatedly.

@@ -135,8 +135,6 @@ mod tests {
             split(&page, &subject.name())?;
         }
         assert_eq!(page.matches(BEGIN).count(), subjects.len() + 1);
-        let readme = read("README.md")?;
-        split(&readme, &Subject::Failover.name())?;
-        split(&readme, &Subject::LostNode.name()).map(drop)
+        split(&read("README.md")?, &Subject::Failover.name()).map(drop)
     }
 }

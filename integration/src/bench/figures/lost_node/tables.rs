@@ -45,34 +45,6 @@ impl Results {
         ]
     }
 
-    /// The median of each library's slowest role.
-    pub(super) fn headline(&self) -> Table {
-        let mut table = Table::new(&[
-            "Default settings",
-            "With the reconnector",
-            "Without it",
-            "Sentinel, one address",
-            "Sentinel client",
-        ]);
-        let columns = [
-            &self.with,
-            &self.without,
-            &self.peer_address,
-            &self.peer_sentinel,
-        ];
-        let mut libraries: Vec<&str> = self.rows().map(|it| it.library).collect();
-        libraries.dedup();
-        for library in libraries {
-            let slowest = |outages: &[Outage]| {
-                let roles = self.rows().filter(|it| it.library == library);
-                roles.map(|row| median(&gaps(outages, row))).max()
-            };
-            let cells = columns.map(|it| self.text(slowest(it).unwrap_or(DOWN), " ms"));
-            table.add(library, cells);
-        }
-        table
-    }
-
     fn table(&self, title: &str, columns: &[(&str, &[Outage])]) -> Table {
         let head: Vec<&str> = columns.iter().map(|(title, _)| *title).collect();
         let mut table = Table::new(&[&[title], &head[..]].concat());
@@ -106,16 +78,16 @@ impl Results {
         }
         let (middle, most) = (median(values), values.iter().max());
         match most.filter(|_| values.len() > 1 && middle != DOWN) {
-            Some(&most) => format!("{middle} ({})", self.text(most, "")),
-            None => self.text(middle, ""),
+            Some(&most) => format!("{middle} ({})", self.text(most)),
+            None => self.text(middle),
         }
     }
 
-    fn text(&self, value: u64, unit: &str) -> String {
+    fn text(&self, value: u64) -> String {
         if value == DOWN {
             format!("over {} s", self.patience.as_secs())
         } else {
-            format!("{value}{unit}")
+            value.to_string()
         }
     }
 }
@@ -176,9 +148,5 @@ mod tests {
             ]
         );
         assert_eq!(guide.rows[1], ["ioredis, writer", "5", ""]);
-        assert_eq!(
-            results.headline().rows,
-            [["ioredis", "7 ms", down, down, "9 ms"]]
-        );
     }
 }
