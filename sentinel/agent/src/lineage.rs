@@ -25,9 +25,9 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
-pub(crate) use self::keeper::EarlierSnapshot;
 use duke_resp::info::field;
 
+pub(crate) use self::keeper::EarlierSnapshot;
 pub use self::keeper::Keeper;
 use self::snapshot::{Position, SNAPSHOT, modified, position};
 
