@@ -1,8 +1,7 @@
-//! The command line: `duke CONF [--sentinel] [--OPTION VALUE …]`, as the stock sentinel has it.
+//! Parses the command line, which is that of Redis Sentinel: `duke CONF [--sentinel] [--OPTION VALUE …]`.
 //!
-//! Decides only how words become lines of configuration. Each `--OPTION VALUE …` is a line that is
-//! read after the file's own; `--sentinel announce-ip 10.0.0.1` is the line
-//! `sentinel announce-ip 10.0.0.1`, while a bare `--sentinel` says what Duke is anyway.
+//! Each `--OPTION VALUE …` becomes a configuration line that is read after the file. For example, `--sentinel announce-ip 10.0.0.1`
+//! is the line `sentinel announce-ip 10.0.0.1`. A bare `--sentinel` is ignored, because Duke is always a sentinel.
 
 use std::path::PathBuf;
 
@@ -12,7 +11,7 @@ use thiserror::Error;
 /// What the command line asks for.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Arguments {
-    /// Print how Duke is started.
+    /// Print the usage text.
     Help,
     /// Run with a configuration.
     Run {
@@ -25,10 +24,10 @@ pub enum Arguments {
     Version,
 }
 
-/// A command line that asks for nothing Duke can do.
+/// An invalid command line.
 #[derive(Clone, Debug, Eq, Error, PartialEq)]
 pub enum ArgumentError {
-    /// No file to start from.
+    /// No configuration file was given.
     #[error("Sentinel needs config file on disk to save state. Exiting...")]
     NoConfig,
     /// A value before any option.
@@ -36,7 +35,7 @@ pub enum ArgumentError {
     StrayValue(String),
 }
 
-/// How Duke is started.
+/// The usage text.
 pub const USAGE: &str = "Usage: duke CONF [--sentinel] [--OPTION VALUE ...]
        duke -h or --help
        duke -v or --version
@@ -54,11 +53,11 @@ Environment:
                  restarts. A state file written under another name is ignored.
 ";
 
-/// Reads the words after the program's name.
+/// Parses the arguments after the program's name.
 ///
 /// # Errors
 ///
-/// No configuration file, or a value that belongs to no option.
+/// There is no configuration file, or a value belongs to no option.
 pub fn parse(words: impl IntoIterator<Item = String>) -> Result<Arguments, ArgumentError> {
     let mut words = words.into_iter();
     let config = match words.next() {

@@ -1,4 +1,4 @@
-//! Sockets: clients that come, servers and sentinels that are called, and what both have in common.
+//! Duke's network I/O: listeners, client connections, outgoing links to servers and other sentinels, and TLS.
 
 pub(crate) mod client;
 pub(crate) mod lanes;

@@ -1,8 +1,7 @@
-//! What init systems expect of a daemon: that it says when it is ready and when it stops, and that it goes to the
-//! background if it is asked to.
+//! Integrates with init systems: notifies systemd or Upstart of readiness and shutdown, and implements `daemonize`.
 //!
-//! Going to the background is being started once more: the second process is the daemon, and the first one ends when
-//! that one serves clients, or says with the same status that it could not start.
+//! To daemonize, Duke starts a second copy of itself. The first process exits successfully once the second serves clients, or with
+//! a failure status if the second could not start.
 
 use std::env;
 use std::ffi::OsStr;
@@ -20,13 +19,13 @@ use rustix::stdio::{dup2_stderr, dup2_stdout};
 use rustix::time::{ClockId, clock_gettime};
 use tracing::warn;
 
-/// Where systemd listens for news of a service.
+/// The variable that names systemd's notification socket.
 const SYSTEMD: &str = "NOTIFY_SOCKET";
-/// Set for a job of Upstart, which waits until it stops itself.
+/// The variable that Upstart sets. Upstart treats a job as ready when it stops itself with `SIGSTOP`.
 const UPSTART: &str = "UPSTART_JOB";
-/// Set for the second process by the first one.
+/// The variable that marks the second, daemonized process.
 const BACKGROUND: &str = "DUKE_BACKGROUND";
-/// What was said to this process alone, and not to the scripts it runs.
+/// The variables that are meant for this process only, and are removed from the environment of scripts.
 pub(crate) const OWN_VARIABLES: [&str; 3] = [SYSTEMD, UPSTART, BACKGROUND];
 /// Where the output of a daemon goes.
 pub(crate) const NOWHERE: &str = "/dev/null";
@@ -34,13 +33,13 @@ pub(crate) const NOWHERE: &str = "/dev/null";
 /// How this process was started.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Place {
-    /// By somebody who looks after it, or at a terminal.
+    /// By a supervisor, or from a terminal.
     Foreground,
     /// By another Duke, which waits until this one is ready.
     Background,
 }
 
-/// What to do with a process that begins.
+/// How this process was started, or `None` if it must start a daemon and exit.
 pub(crate) fn place(server: &ServerConf) -> Option<Place> {
     if env::var_os(BACKGROUND).is_some() {
         return Some(Place::Background);
@@ -53,7 +52,8 @@ pub(crate) fn place(server: &ServerConf) -> Option<Place> {
     (!server.daemonize || supervised).then_some(Place::Foreground)
 }
 
-/// Starts this program once more as a daemon. Returns when that one is ready; false if it ended before, and said why.
+/// Starts this program again as a daemon, and waits until that is ready. Returns false if it exited first, in which case it has
+/// printed the reason.
 pub(crate) fn start() -> io::Result<bool> {
     let mut words = env::args_os();
     let mut command = Command::new(env::current_exe()?);
@@ -73,7 +73,7 @@ pub(crate) fn start() -> io::Result<bool> {
     Ok(!word.is_empty())
 }
 
-/// Clients are served from now on: whoever waits for that is told.
+/// Tells the init system or the parent process that Duke now serves clients.
 pub(crate) fn is_ready(place: Place, supervised: Supervision) {
     tell_systemd("READY=1\nSTATUS=Ready to accept connections");
     let by_upstart = matches!(supervised, Supervision::Upstart | Supervision::Auto);
@@ -90,7 +90,7 @@ pub(crate) fn is_ready(place: Place, supervised: Supervision) {
     }
 }
 
-/// This process is a daemon from now on: no terminal's signals reach it, and nobody reads what it prints.
+/// Detaches from the terminal, reports readiness to the parent, and redirects output to `/dev/null`.
 fn leave() -> io::Result<()> {
     setsid()?;
     stdout().write_all(b"ready")?;
@@ -100,24 +100,24 @@ fn leave() -> io::Result<()> {
     Ok(dup2_stdout(&nowhere)?)
 }
 
-/// The configuration is about to be read again.
+/// Tells systemd that a reload begins.
 pub(crate) fn reloads() {
     let now = clock_gettime(ClockId::Monotonic);
     let micros = now.tv_sec.saturating_mul(1_000_000) + now.tv_nsec / 1000;
     tell_systemd(&format!("RELOADING=1\nMONOTONIC_USEC={micros}"));
 }
 
-/// It was read again.
+/// Tells systemd that the reload has finished.
 pub(crate) fn reloaded() {
     tell_systemd("READY=1");
 }
 
-/// This process is about to end.
+/// Tells systemd that this process is shutting down.
 pub(crate) fn stops() {
     tell_systemd("STOPPING=1");
 }
 
-/// As `sd_notify(3)` does; nothing without systemd.
+/// Sends a notification like `sd_notify(3)`. Does nothing without systemd.
 fn tell_systemd(state: &str) {
     let Some(name) = env::var_os(SYSTEMD) else {
         return;
@@ -133,7 +133,7 @@ fn send(name: &OsStr, state: &str) -> io::Result<()> {
         None => SocketAddr::from_pathname(name)?,
     };
     let socket = UnixDatagram::unbound()?;
-    // Nobody waits for one who does not read.
+    // Do not block if the receiver is not reading.
     socket.set_nonblocking(true)?;
     socket.send_to_addr(state.as_bytes(), &address)?;
     Ok(())

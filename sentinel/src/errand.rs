@@ -1,6 +1,6 @@
-//! What the engine wants done beside the loop: looking up hosts, files, running scripts.
+//! Runs the engine's slow side effects, called errands, outside the event loop: DNS lookups, file access and scripts.
 //!
-//! Every errand ends in an input for the engine; none holds up anything else.
+//! No errand blocks the loop. Each result returns to the engine as an input.
 
 use std::collections::HashMap;
 use std::fs::{self, File};
@@ -20,34 +20,34 @@ use tracing::warn;
 use crate::daemon::OWN_VARIABLES;
 use crate::store::{Rewriter, recover};
 
-/// The largest file of users that is read.
+/// The size limit for an ACL file.
 const TEXT_BYTES_MAX: u64 = 16 << 20;
 
-/// The errands under way.
+/// The errands in progress.
 #[derive(Debug)]
 pub(crate) struct Errands {
     done: mpsc::UnboundedSender<ErrandInput>,
-    /// Scripts that can still be ended.
+    /// The kill signal of each running script.
     scripts: HashMap<ScriptId, oneshot::Sender<()>>,
-    /// Held by every script that runs.
+    /// Each running script holds a clone.
     running: mpsc::Sender<()>,
-    /// Held by every look-up: each takes a thread, and the disk needs some, too.
+    /// Limits concurrent DNS lookups. Each takes a blocking thread, and disk writes need some too.
     lookups: Arc<Semaphore>,
-    /// How many files were to be replaced so far.
+    /// The number of file writes requested so far.
     writes: u64,
-    /// Which of these was the last to be, held while one is.
+    /// The number of the last completed write. The lock is held during a write.
     written: Arc<Mutex<u64>>,
 }
 
-/// Look-ups of hosts under way at a time; others wait.
+/// The maximum number of concurrent DNS lookups.
 const LOOKUPS_MAX: usize = 16;
 
-/// The scripts that run, for whoever waits for their end.
+/// A handle for waiting until all scripts have ended.
 #[derive(Debug)]
 pub(crate) struct Scripts(mpsc::Receiver<()>);
 
 impl Scripts {
-    /// Returns when none runs any more and none can be started.
+    /// Returns when no script is running and none can be started.
     pub(crate) async fn ended(mut self) {
         // Nothing is ever sent: the channel closes with the last sender.
         while self.0.recv().await.is_some() {}
@@ -68,7 +68,7 @@ impl Errands {
         (errands, Scripts(scripts))
     }
 
-    /// Whether a file can be run.
+    /// Checks whether a file is executable.
     pub(crate) fn check(&self, path: String) {
         let done = self.done.clone();
         tokio::spawn(async move {
@@ -81,7 +81,7 @@ impl Errands {
         });
     }
 
-    /// What a file holds.
+    /// Reads a text file.
     pub(crate) fn read(&self, path: String) {
         self.beside(move || {
             let text = read_text(&path).map_err(|error| error.to_string());
@@ -89,8 +89,7 @@ impl Errands {
         });
     }
 
-    /// Replaces the text of the only file that the engine wants replaced, as a whole. Of two that are asked for at once the
-    /// later one stays.
+    /// Replaces the content of a file. The engine writes only one file this way, so of two concurrent requests the later one wins.
     pub(crate) fn write(&mut self, path: String, text: String) {
         self.writes = self.writes.saturating_add(1);
         let (number, written) = (self.writes, Arc::clone(&self.written));
@@ -108,7 +107,7 @@ impl Errands {
         });
     }
 
-    /// How long this process ran on a processor.
+    /// Measures the process's CPU time.
     pub(crate) fn measure(&self) {
         self.beside(|| {
             let (user, system) = usage().unwrap_or_default();
@@ -116,18 +115,18 @@ impl Errands {
         });
     }
 
-    /// Does what may take long where it holds up nobody.
+    /// Runs an errand on a blocking thread.
     fn beside(&self, errand: impl FnOnce() -> ErrandInput + Send + 'static) {
         let done = self.done.clone();
         tokio::task::spawn_blocking(move || drop(done.send(errand())));
     }
 
-    /// A host's address; IPv4 first, as most configurations mean it. Of several always the same: connections go when it changes,
-    /// and name servers take turns with their order.
+    /// Resolves a host to its lowest address, which prefers IPv4 as most configurations expect. The choice must be stable: DNS
+    /// servers rotate their answers, and a changed address closes connections.
     pub(crate) fn resolve(&self, host: String) {
         let (done, lookups) = (self.done.clone(), Arc::clone(&self.lookups));
         tokio::spawn(async move {
-            // Never closed.
+            // The semaphore is never closed.
             let _turn = lookups.acquire().await;
             let found = tokio::net::lookup_host((host.as_str(), 0)).await;
             let address = found.into_iter().flatten().map(|found| found.ip()).min();
@@ -135,7 +134,7 @@ impl Errands {
         });
     }
 
-    /// Runs a program with our environment and none of our files.
+    /// Runs a script with Duke's environment and an empty standard input.
     pub(crate) fn run(&mut self, script: ScriptId, words: Vec<String>) {
         self.scripts.retain(|_, kill| !kill.is_closed());
         let (kill, killed) = oneshot::channel();
@@ -148,16 +147,16 @@ impl Errands {
         });
     }
 
-    /// Ends a script's process.
+    /// Kills a script's process.
     pub(crate) fn kill(&mut self, script: ScriptId) {
         if let Some(kill) = self.scripts.remove(&script) {
-            // A script that has ended meanwhile needs no more.
+            // The script may already have ended.
             let _ended = kill.send(());
         }
     }
 }
 
-/// A file's text, if it is one that a person could have written.
+/// Reads a UTF-8 file of less than 16 MiB, and recovers from an interrupted rewrite.
 pub(crate) fn read_text(path: &str) -> io::Result<String> {
     let mut text = Vec::new();
     let read = File::open(path)?
@@ -170,10 +169,10 @@ pub(crate) fn read_text(path: &str) -> io::Result<String> {
     }
 }
 
-/// The time this process spent on a processor, itself and in the kernel, to a hundredth of a second.
+/// The process's user and system CPU time, to a hundredth of a second.
 fn usage() -> Option<(Duration, Duration)> {
     let stat = fs::read_to_string("/proc/self/stat").ok()?;
-    // The program's name stands in parentheses and may hold anything; the 14th and 15th fields follow.
+    // The program's name is in parentheses and may contain any character. The times are the 14th and 15th fields.
     let mut fields = stat.rsplit_once(')')?.1.split_whitespace().skip(11);
     let ticks = rustix::param::clock_ticks_per_second().max(1);
     let mut next = || {
@@ -192,7 +191,7 @@ async fn run(
     let Some((program, arguments)) = words.split_first() else {
         return ScriptEnd::NotStarted;
     };
-    // A bare name is that of a file in the present folder, as for stock, and not one to be sought.
+    // As in Redis Sentinel, a bare name refers to the working directory, and `PATH` is not searched.
     let mut command = Command::new(Path::new(".").join(program));
     command.args(arguments).stdin(Stdio::null());
     for own in OWN_VARIABLES {
@@ -212,7 +211,7 @@ async fn run(
     let status = tokio::select! {
         status = child.wait() => status,
         Ok(()) = killed => {
-            // It may have ended by itself just now.
+            // The script may just have exited.
             drop(child.start_kill());
             child.wait().await
         }
@@ -228,7 +227,7 @@ fn ended(status: ExitStatus) -> ScriptEnd {
     }
 }
 
-/// Whether a path names a file that anybody may run.
+/// Whether a path is a regular file with any execute permission bit.
 pub(crate) fn is_executable(path: &str) -> bool {
     fs::metadata(path).is_ok_and(|file| file.is_file() && file.permissions().mode() & 0o111 != 0)
 }

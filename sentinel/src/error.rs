@@ -1,4 +1,4 @@
-//! Why Duke could not start, in the words of the stock server where that has some.
+//! The errors that prevent Duke from starting. Their messages match those of Redis Sentinel where it has one.
 
 use std::io;
 use std::path::PathBuf;
@@ -22,35 +22,35 @@ const FATAL: &str = concat!(
 /// Why Duke could not start.
 #[derive(Debug, Error)]
 pub enum RunError {
-    /// No second process can be started.
+    /// The daemon process could not be started.
     #[error("cannot daemonize")]
     Background(#[source] io::Error),
-    /// A line of the configuration that cannot be obeyed; told as the stock server tells it.
+    /// An invalid configuration in managed mode, reported in Redis Sentinel's format.
     #[error("{}", fatal(.0))]
     Config(SettingsError),
-    /// A line of a sentinel.conf that cannot be obeyed.
+    /// An invalid line in a sentinel.conf.
     #[error("{}", fatal_line(.0.line, &.0.text, &.0.reason))]
     Conf(ConfError),
-    /// The folder to work in cannot be entered.
+    /// The working directory could not be changed.
     #[error("Can't chdir to '{dir}'")]
     Dir {
         /// The folder.
         dir: String,
-        /// What the operating system said.
+        /// The I/O error.
         source: io::Error,
     },
-    /// An address that cannot be listened on.
+    /// A TCP listener could not be opened.
     #[error("Failed listening on port {port} (TCP), aborting")]
     Listen {
         /// The port.
         port: u16,
-        /// Which address, and what the operating system said.
+        /// The address and the I/O error.
         source: ListenError,
     },
-    /// A socket in the file system that cannot be listened on.
+    /// The Unix socket could not be opened.
     #[error("Failed opening Unix socket, aborting")]
     Local(#[source] LocalError),
-    /// What is wrong was said already: in the log file, or by the process that was to go to the background.
+    /// The cause has already been reported, in the log file or by the daemon process.
     #[error("Duke could not start; see the log")]
     Told,
     /// The log file cannot be written.
@@ -61,27 +61,27 @@ pub enum RunError {
     NotWritable {
         /// The file.
         path: PathBuf,
-        /// What the operating system said.
+        /// The I/O error.
         source: io::Error,
     },
-    /// The signals of the operating system cannot be heard.
+    /// Signal handlers could not be installed.
     #[error("cannot install signal handlers")]
     Signal(#[source] io::Error),
     /// A password that cannot be read.
     #[error(transparent)]
     Secret(#[from] SecretError),
-    /// A state that is whole but makes no sense.
+    /// The state file has a valid checksum, but invalid content.
     #[error("the state file {}", path.display())]
     State {
         /// The file.
         path: PathBuf,
-        /// What makes no sense.
+        /// The parse error.
         source: DurableError,
     },
     /// A state file that cannot be used.
     #[error(transparent)]
     Store(#[from] StoreError),
-    /// A word behind `bind` that is no address, and no name of one.
+    /// An argument of `bind` is neither an address nor a resolvable name.
     #[error(
         "cannot bind '{0}': it is not an IP address and does not resolve to an IPv4 address; correct the 'bind' directive"
     )]
@@ -94,7 +94,7 @@ pub enum RunError {
     Unreadable {
         /// The file.
         path: PathBuf,
-        /// What the operating system said.
+        /// The I/O error.
         source: io::Error,
     },
 }

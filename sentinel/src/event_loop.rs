@@ -1,9 +1,12 @@
-//! The one task that runs the driver: waits for something to happen, tells the driver all that has, carries out
-//! everything it wants, and waits again.
+//! The task that runs the driver: it waits for events, passes them to the driver and carries out the resulting actions.
 //!
-//! Decides nothing but whose turn it is. Promises that all actions are taken before the next event, that `tick`
-//! comes at the deadline or as soon after it as links are heard and clients have had their share, and that a state is
-//! acknowledged only when it is durable. Logs no event or action whole: some hold passwords.
+//! The loop only schedules, and guarantees that:
+//!
+//! - All actions are carried out before the next event is handled.
+//! - `tick` runs at the deadline, or as soon after it as pending link events and a bounded share of client events are handled.
+//! - A state is acknowledged only once it is durable.
+//!
+//! It never logs a whole event or action, because some contain passwords.
 
 use std::collections::HashMap;
 use std::iter;
@@ -29,26 +32,26 @@ use crate::errand::Errands;
 use crate::ready::Ready;
 use crate::store::{Store, Written};
 
-/// Events of links that may wait for the driver before their senders do: several for each of ten thousand, so that a
-/// [round](EventLoop::round) has all that has come.
+/// The capacity of the queue of link events. It allows several for each of ten thousand links, so that a [round](EventLoop::round)
+/// sees everything that has arrived.
 const LINK_EVENTS_MAX: usize = 64 * 1024;
-/// How long a connection attempt may take; a lost first packet alone costs a second.
+/// The connection timeout. A single lost SYN already costs a second.
 const CONNECT_PATIENCE: Duration = Duration::from_millis(1500);
-/// For how long clients are served in one round.
+/// How long clients are served in one round.
 const CLIENTS_SHARE: Duration = Duration::from_millis(5);
-/// After a round that gave work to so many links, all of them have their turn before the next.
+/// After a round that gave work to this many links, their tasks run before the next round.
 const BURST: usize = 32;
-/// How often they have it then at most: one may have a server that talks without end.
+/// How many times they run at most, because a server could send without end.
 const PASSES_MAX: usize = 4;
 
-/// Everything that is listened to.
+/// The receiving ends of the loop's event channels.
 #[derive(Debug)]
 pub(crate) struct Sources {
     clients: Arrivals,
     links: mpsc::Receiver<Event>,
-    /// States that were written, or could not be.
+    /// The outcomes of state writes.
     durable: mpsc::UnboundedReceiver<Written>,
-    /// What was found out beside the loop: hosts, files, scripts.
+    /// The results of errands: DNS lookups, file access and scripts.
     errands: mpsc::UnboundedReceiver<ErrandInput>,
 }
 
@@ -82,7 +85,7 @@ pub(crate) fn channels() -> (Senders, Sources) {
 }
 
 impl Sources {
-    /// Something that came of what the driver wanted, if it is there already.
+    /// The next queued result of one of the driver's actions, without waiting.
     fn next_outcome(&mut self) -> Option<Event> {
         let written = self.durable.try_recv().map(event_of);
         written
@@ -99,7 +102,7 @@ fn event_of(written: Written) -> Event {
     }
 }
 
-/// Everything the driver acts upon.
+/// The driver and the resources on which its actions are carried out.
 pub(crate) struct EventLoop {
     /// The driver, and clients' sockets.
     pub(crate) shared: Arc<Shared>,
@@ -112,21 +115,21 @@ pub(crate) struct EventLoop {
 /// Outgoing connections.
 pub(crate) struct Links {
     open: HashMap<LinkId, Link>,
-    /// Those with commands that are still to be sent.
+    /// The links that have unsent commands.
     asked: Vec<LinkId>,
-    /// How many were started or sent something in this round.
+    /// How many links were started or sent commands in this round.
     burst: usize,
     events: mpsc::Sender<Event>,
-    /// None if this Duke cannot make connections with TLS.
+    /// `None` if this Duke cannot open TLS connections.
     connector: Option<Connector>,
-    /// Connections are made with TLS from now on.
+    /// Whether new connections use TLS.
     encrypts: bool,
 }
 
 /// Why the loop ended.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Ended {
-    /// A failure was to be simulated; the process ends with this status.
+    /// A simulated crash was requested. The process exits with this status.
     Crashed(u8),
     /// The engine was asked to shut down.
     Shutdown,
@@ -135,7 +138,7 @@ pub(crate) enum Ended {
 }
 
 impl Drop for EventLoop {
-    /// Nobody is answered any more: clients are to learn it at once, and ask another Duke.
+    /// Disconnects all clients, so that they try another Duke at once.
     fn drop(&mut self) {
         self.links.push();
         self.shared.with(Driver::shut_down);
@@ -177,11 +180,12 @@ impl EventLoop {
         }
     }
 
-    /// Tells the driver what has happened, and only then lets it do what is due. `first` is what ended the wait, unless the
-    /// clock did. Says whether clients took their whole share.
+    /// Passes pending events to the driver, and only then runs its timers. `first` is the event that ended the wait, unless the
+    /// timer did. Returns whether clients used their whole share of the round.
     ///
-    /// Otherwise a Duke with too much to do would take its own backlog for others' silence, and add to it by asking again. What
-    /// was asked for comes whole, which ends since no other task runs meanwhile; of clients only a share, however many there are.
+    /// In the other order, an overloaded Duke would mistake its own backlog for unresponsive peers, and add to it by retrying. All
+    /// results of the driver's actions are drained, which terminates because no other task runs meanwhile. Client events get only a
+    /// fixed share of time.
     fn round(&mut self, first: Option<Event>, sources: &mut Sources) -> ControlFlow<Ended, bool> {
         for event in first
             .into_iter()
@@ -200,7 +204,7 @@ impl EventLoop {
         Continue(had_crowd)
     }
 
-    /// Serves the clients that wait. Says whether their share of the round was over before all were.
+    /// Handles queued client events. Returns whether their share of the round ran out.
     fn serve(&mut self, clients: &mut Arrivals) -> ControlFlow<Ended, bool> {
         let until = Instant::now() + CLIENTS_SHARE;
         while self.takes_requests()
@@ -227,7 +231,7 @@ impl EventLoop {
         self.drain()
     }
 
-    /// Carries out everything the driver wants; says so if that is the end.
+    /// Carries out all pending actions of the driver. Breaks if one of them ends the loop.
     fn drain(&mut self) -> ControlFlow<Ended> {
         loop {
             while let Some(action) = self.shared.with(Driver::poll) {
@@ -280,8 +284,8 @@ impl EventLoop {
 }
 
 impl Links {
-    /// None yet; what happens on them goes to `events`. They are made with TLS if there is a `connector`, at once
-    /// or when the driver says so.
+    /// Creates an empty set of links that report to `events`. With a `connector` they use TLS from the start if `encrypts` is set,
+    /// and otherwise once the driver requests it.
     pub(crate) fn new(
         events: mpsc::Sender<Event>,
         connector: Option<Connector>,
@@ -319,7 +323,7 @@ impl Links {
         }
     }
 
-    /// Sends what servers are asked.
+    /// Sends the queued commands of all links.
     fn push(&mut self) {
         self.burst += self.asked.len();
         for link in self.asked.drain(..) {
@@ -330,12 +334,12 @@ impl Links {
     }
 }
 
-/// Lets the links' tasks read what has come into `events`. The runtime by itself comes back to the loop after a few dozen tasks, in
-/// which time thousands of further questions can fall due; and leaves a busy loop only after a hundred rounds.
+/// Lets the links' tasks read pending replies into `events`. Left alone, the runtime would resume the loop after a few dozen tasks,
+/// when thousands more requests may be due, and would preempt a busy loop only after about a hundred rounds.
 async fn catch_up(events: &mpsc::Receiver<Event>) {
     for _ in 0..PASSES_MAX {
         let before = events.len();
-        // Sockets are polled, and then a new task stands behind all that are ready.
+        // Yielding polls the sockets. The new task then queues behind all tasks that became ready.
         yield_now().await;
         drop(tokio::spawn(async {}).await);
         if events.len() < before + BURST {

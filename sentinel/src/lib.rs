@@ -1,8 +1,8 @@
-//! Duke's shell: sockets, disk, clock and signals around the engine of `duke-core`.
+//! The I/O layer of the Duke sentinel: sockets, disk, clock and signals around the engine in `duke-core`.
 //!
-//! Decides nothing: the engine and its driver do, which know of no socket. One task runs them; every connection
-//! has a task of its own that hands it events and writes what it says; the state file is written
-//! beside the loop. Nothing here knows a command, and nothing here knows Kubernetes.
+//! The engine and its driver make every decision and do no I/O, which lets the simulator run them unchanged. One task runs them.
+//! Each connection has its own task, which passes events in and writes output, and the state file is written outside the event
+//! loop. This crate interprets no command and does not depend on Kubernetes.
 
 pub mod argument;
 mod connection;

@@ -1,9 +1,8 @@
-//! Where logs go, and how much of them.
+//! Sets up logging so that it cannot block the event loop.
 //!
-//! Standard output: lines for people at a terminal, JSON for everything else. A `logfile` gets lines, and is opened
-//! again when it was moved away.
-//! A thread of its own writes them: whoever does not read our output, or a disk that hangs, holds up
-//! the log and nothing else. What piles up is bounded; lines beyond are dropped and counted.
+//! Standard output gets plain lines on a terminal, and JSON otherwise. A `logfile` gets plain lines, and is reopened after
+//! rotation. A separate thread writes the log, so a stalled reader or disk delays nothing else. Its queue is bounded, and excess
+//! lines are dropped and counted.
 
 use std::fs::{self, File};
 use std::io::{self, IsTerminal as _, Write, stdout};
@@ -21,11 +20,11 @@ use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;
 use tracing_subscriber::{Layer, Registry, fmt, reload};
 
-/// Lines that may wait to be written.
+/// The maximum number of queued lines.
 const LINES_MAX: usize = 8192;
-/// How long a line waits for others. Whoever collects the log is woken once, after a failover, and not for each of its steps.
+/// How long lines are batched. The log collector then wakes once after a failover, instead of at each of its steps.
 const GATHERING: Duration = Duration::from_millis(20);
-/// How long the end of the process waits for the last lines.
+/// How long the process waits for the last lines when it exits.
 const END_PATIENCE: Duration = Duration::from_secs(1);
 
 static LEVEL: OnceLock<reload::Handle<EnvFilter, Registry>> = OnceLock::new();
@@ -38,11 +37,11 @@ fn filter(level: Option<LogLevel>) -> EnvFilter {
         Some(LogLevel::Warning) => "warn",
         Some(LogLevel::Nothing) => "off",
     };
-    // Who sets the environment wants to see more than the file says.
+    // The environment variable overrides the configured level.
     EnvFilter::try_from_env("DUKE_LOG").unwrap_or_else(|_| EnvFilter::new(word))
 }
 
-/// Begins to log; to standard output if there is no file.
+/// Starts logging to `file`, or to standard output if there is none.
 pub(crate) fn start(file: Option<LogFile>, level: Option<LogLevel>) {
     let (filter, handle) = reload::Layer::new(filter(level));
     let (is_file, for_people) = (file.is_some(), stdout().is_terminal());
@@ -51,7 +50,7 @@ pub(crate) fn start(file: Option<LogFile>, level: Option<LogLevel>) {
         None if is_collected() => Queue::start(stdout(), GATHERING),
         None => Queue::start(stdout(), Duration::ZERO),
     };
-    // Without a thread nothing can be logged; Duke runs all the same.
+    // If the thread cannot be started, Duke runs without a log.
     let Ok(queue) = queue else {
         return;
     };
@@ -85,33 +84,32 @@ pub(crate) fn start(file: Option<LogFile>, level: Option<LogLevel>) {
     }
 }
 
-/// Whether standard output leads to another process, as in a container or below systemd.
+/// Whether standard output is a pipe or socket, as in a container or under systemd.
 fn is_collected() -> bool {
     let kind = fs::metadata("/dev/stdout").map(|found| found.file_type());
     kind.is_ok_and(|kind| kind.is_fifo() || kind.is_socket())
 }
 
-/// Logs this much from now on.
+/// Changes the log level.
 pub(crate) fn set(level: LogLevel) {
     if let Some(handle) = LEVEL.get() {
         drop(handle.reload(filter(Some(level))));
     }
 }
 
-/// Waits, a second at most, until everything logged so far is written. To be called before the process
-/// ends: what still waits then is lost.
+/// Waits up to a second until all lines logged so far are written. Call it before exiting, or queued lines are lost.
 pub fn finish() {
     if let Some(queue) = QUEUE.get() {
         queue.finish(END_PATIENCE);
     }
 }
 
-/// A log with a name, under which others look for it.
+/// A log file that is reopened when its path refers to another file.
 #[derive(Debug)]
 pub(crate) struct LogFile {
     path: PathBuf,
     file: File,
-    /// Device and number: what it was when it was opened.
+    /// The device and inode of the open file.
     identity: (u64, u64),
 }
 
@@ -126,7 +124,7 @@ impl LogFile {
         })
     }
 
-    /// Whether another file has its name now, or none.
+    /// Whether the path now refers to another file, or to none.
     fn was_moved(&self) -> bool {
         let found = fs::metadata(&self.path);
         found.map_or(true, |found| (found.dev(), found.ino()) != self.identity)
@@ -135,7 +133,7 @@ impl LogFile {
 
 impl Write for LogFile {
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
-        // As long as no other can be opened, the one that was moved away is better than none.
+        // Keep writing to the rotated file until a new one can be opened.
         if self.was_moved()
             && let Ok(anew) = Self::open(&self.path)
         {
@@ -151,11 +149,11 @@ impl Write for LogFile {
 
 enum Piece {
     Line(Vec<u8>),
-    /// Everything before is to be written; then the sender is dropped.
+    /// A flush request. The sender is dropped once all earlier lines are written.
     Mark(SyncSender<()>),
 }
 
-/// The lines on their way to the thread that writes them.
+/// The queue of lines for the log thread.
 #[derive(Clone, Debug)]
 struct Queue {
     lines: SyncSender<Piece>,
@@ -175,7 +173,7 @@ impl Queue {
 
     fn finish(&self, patience: Duration) {
         let (mark, reached) = sync_channel(0);
-        // A full queue means a writer that hangs: there is nothing to wait for.
+        // A full queue means that the writer is stuck, so waiting would not help.
         if self.lines.try_send(Piece::Mark(mark)).is_ok() {
             let _in_time = reached.recv_timeout(patience);
         }
@@ -183,7 +181,7 @@ impl Queue {
 }
 
 impl Write for Queue {
-    /// Takes one whole line, which is how they come.
+    /// Queues one line. The formatter always writes whole lines.
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
         if self.lines.try_send(Piece::Line(line.to_vec())).is_err() {
             self.dropped.fetch_add(1, Ordering::Relaxed);
@@ -204,7 +202,7 @@ impl<'a> MakeWriter<'a> for Queue {
     }
 }
 
-/// Writes until nobody can log any more. A log that cannot be written is nobody's business.
+/// Writes queued lines until all senders are dropped. Write errors are ignored, because they cannot be reported anywhere.
 fn write(mut into: impl Write, gathering: Duration, waiting: &Receiver<Piece>, lost: &AtomicU64) {
     while let Ok(first) = waiting.recv() {
         if matches!(first, Piece::Line(_)) {

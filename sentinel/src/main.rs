@@ -21,22 +21,22 @@ fn main() -> ExitCode {
     if matches!(error.downcast_ref(), Some(duke::RunError::Told)) {
         return ExitCode::FAILURE;
     }
-    // To whom else could a failure to print be told?
+    // A failure to print the error cannot be reported anywhere.
     drop(writeln!(stderr(), "{error:#}"));
     ExitCode::FAILURE
 }
 
 fn start(config: &Path, lines: &[String]) -> anyhow::Result<()> {
-    // One thread: one engine decides everything, and a second thread would only add wake-ups.
+    // A single engine makes all decisions, so a second thread would only add wake-ups.
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
-        // The thread that writes votes stays: where processes have run out, no other could be started.
+        // Keep the thread that persists votes. Once the process limit is reached, no new one could be started.
         .thread_keep_alive(Duration::MAX)
         .build()?;
     runtime.block_on(duke::run(config, lines))?;
     duke::log::finish();
-    // At once: neither thousands of connections nor a write to a hanging disk may hold it up, and
-    // nobody was told that the latter is durable.
+    // Exit without waiting for thousands of connections or for a write to a hanging disk. Such a write has not been acknowledged as
+    // durable.
     std::process::exit(0);
 }
 

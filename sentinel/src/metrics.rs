@@ -1,7 +1,7 @@
-//! The metrics port: tells anybody who asks by HTTP what the driver tells monitoring.
+//! Serves the engine's metrics over HTTP, without authentication.
 //!
-//! Whoever asks must not be able to slow Duke down, which runs on the same thread. So they are let in after a short
-//! rest, and all within a second get the same text.
+//! The server shares Duke's thread, and scrapers must not be able to slow that down. Connections are therefore rate-limited, and
+//! the text is cached for a second.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -13,16 +13,16 @@ use tokio::time::Instant;
 
 use crate::connection::shared::Shared;
 
-/// How long a connection may last.
+/// How long a response may take.
 const PATIENCE: Duration = Duration::from_secs(2);
-/// Between two connections: more than a hundred a second are not taken in.
+/// The delay after each accepted connection, which limits them to a hundred per second.
 const REST: Duration = Duration::from_millis(10);
-/// How old a text may be that is told.
+/// How long the text is cached.
 const AGE_MAX: Duration = Duration::from_secs(1);
-/// The format of the text.
+/// The Prometheus text format.
 const TEXT_FORMAT: &str = "text/plain; version=0.0.4; charset=utf-8";
 
-/// The text that was told last, and since when.
+/// The cached text, and when it was rendered.
 #[derive(Debug)]
 struct Snapshot {
     shared: Arc<Shared>,
@@ -46,7 +46,7 @@ impl Snapshot {
     }
 }
 
-/// Serves everybody who comes to `port`, for ever.
+/// Serves `/metrics` on `port` forever.
 pub(crate) async fn serve(port: Port, shared: Arc<Shared>) -> ! {
     let last = Mutex::default();
     let snapshot = Arc::new(Snapshot { shared, last });

@@ -1,4 +1,6 @@
-//! The readiness port: tells the kubelet by HTTP at `/ready` whether this Duke may be counted on.
+//! Serves `/ready` over HTTP, which tells the kubelet whether this Duke has joined its group.
+//!
+//! A negative answer is delayed briefly, so that a pending probe succeeds as soon as the Duke becomes ready.
 
 use std::time::Duration;
 
@@ -7,12 +9,12 @@ use tokio::sync::watch;
 use tokio::time::timeout;
 use tracing::info;
 
-/// Whether this Duke may be counted on, for all who ask at the port.
+/// The readiness that the ports report.
 #[derive(Debug)]
 pub(crate) struct Ready(watch::Sender<bool>);
 
 impl Ready {
-    /// Serves everybody who comes to the ports, for ever.
+    /// Starts serving on the ports, initially as not ready.
     pub(crate) fn start(ports: impl IntoIterator<Item = Port>) -> Self {
         let (sender, ready) = watch::channel(false);
         for port in ports {
@@ -24,7 +26,7 @@ impl Ready {
         Self(sender)
     }
 
-    /// Says so from now on, or the contrary.
+    /// Sets the reported readiness.
     pub(crate) fn set(&self, ready: bool) {
         if self.0.send_replace(ready) != ready {
             info!(ready, "readiness changed");

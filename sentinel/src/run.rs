@@ -1,8 +1,7 @@
-//! From a command line to a running Duke.
+//! Starts Duke in managed or standalone mode, and runs it until a signal or `SHUTDOWN`.
 //!
-//! Decides the order of a start: read the configuration, the passwords and the state; open every
-//! listening socket; only then may anything be written or anybody be contacted. A second Duke on a
-//! busy port thus ends without having touched a thing.
+//! Startup reads the configuration, passwords and state, and then opens all listeners. Only after that does Duke write a file or
+//! contact a peer. A second Duke on a busy port therefore exits without side effects.
 
 use std::fs;
 use std::path::Path;
@@ -31,20 +30,20 @@ use crate::secret;
 use crate::store::{self, BootMarker, Form, Instance, Store, StoreError};
 use crate::{daemon, log, metrics, standalone};
 
-/// Places for a closed group's other Dukes, agents and operator that strangers cannot take.
+/// Connection slots that are reserved for a managed group's other Dukes, agents and operator.
 const RESERVED_PLACES: usize = 64;
-/// How long scripts that run may keep Duke from ending. Stock leaves them behind at once.
+/// How long running scripts may delay the exit. Redis Sentinel does not wait for them.
 const SCRIPTS_PATIENCE: Duration = Duration::from_secs(2);
 /// How long the final sync of the state file may delay the exit.
 const SYNC_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Runs Duke with the configuration file at `config` and further `lines` of configuration.
 ///
-/// Returns when Duke was told to end.
+/// Returns after a termination signal or `SHUTDOWN`.
 ///
 /// # Errors
 ///
-/// Anything that keeps Duke from starting; nothing was written then.
+/// Duke could not start. It has not written its state in that case.
 pub async fn run(config: &Path, lines: &[String]) -> Result<(), RunError> {
     let mut terminate = signal(SignalKind::terminate()).map_err(RunError::Signal)?;
     let mut interrupt = signal(SignalKind::interrupt()).map_err(RunError::Signal)?;
@@ -79,7 +78,7 @@ pub async fn run(config: &Path, lines: &[String]) -> Result<(), RunError> {
     let reading = async {
         while hangup.recv().await.is_some() {
             let files = files.clone();
-            // Only a panic could be told of.
+            // The only possible error is a panic.
             drop(spawn_blocking(move || files.read_again()).await);
         }
         std::future::pending::<()>().await;
@@ -94,7 +93,7 @@ pub async fn run(config: &Path, lines: &[String]) -> Result<(), RunError> {
         }
     }
     daemon::stops();
-    // Half a notification helps nobody.
+    // Give notification scripts time to finish.
     if timeout(SCRIPTS_PATIENCE, scripts.ended()).await.is_err() {
         warn!("left scripts running");
     }
@@ -103,7 +102,7 @@ pub async fn run(config: &Path, lines: &[String]) -> Result<(), RunError> {
         std::process::exit(status.into());
     }
     for path in leavings {
-        // Whoever removed it already wanted the same.
+        // The file may already have been removed.
         drop(fs::remove_file(path));
     }
     Ok(())
@@ -178,10 +177,10 @@ fn assemble(
     Ok((running, writer))
 }
 
-/// Reads the certificates of a closed group, and gives whom keeps them up to date.
+/// Loads the certificates in managed mode, and returns the watcher that reloads them.
 ///
-/// Without the file that names them there is no TLS: a pod that was made before its group got certificates does not have
-/// it, and must start again all the same.
+/// TLS stays off if the file of directives does not exist. A pod that was created before its group got certificates lacks that
+/// file, and must still be able to restart.
 fn set_up_tls(settings: &mut Settings) -> Result<(Tls, Option<Watch>), RunError> {
     let Some(TlsSettings { file, .. }) = settings.tls.clone() else {
         return Ok((Tls::default(), None));
@@ -196,7 +195,7 @@ fn set_up_tls(settings: &mut Settings) -> Result<(Tls, Option<Watch>), RunError>
     Ok((tls, Some(watch)))
 }
 
-/// What an earlier process made durable, if there was one.
+/// Loads the state that an earlier process saved, if it is valid for this boot and instance.
 fn remember(path: &Path, instance: &Instance) -> Result<Option<Durable>, RunError> {
     let unreadable = |source| StoreError::Unreadable {
         path: path.to_owned(),
@@ -220,7 +219,7 @@ fn remember(path: &Path, instance: &Instance) -> Result<Option<Durable>, RunErro
     })
 }
 
-/// How many strangers there may be, and how many of the group beside them; half of each where files are few.
+/// Divides the connection slots between ordinary clients and the group's members. If file descriptors are scarce, each gets half.
 fn limits(wanted: usize) -> Limits {
     let places = places(wanted.saturating_add(RESERVED_PLACES), 1);
     let clients_max = wanted.min(places.saturating_sub(RESERVED_PLACES).max(places / 2));

@@ -1,7 +1,7 @@
-//! Passwords as files: a folder with one file per user, as a mounted secret looks.
+//! Reads passwords from a directory with one file per user, the layout of a mounted Secret.
 //!
-//! Touches only the folder it is given, at the start and again and again: a secret that is changed is mounted
-//! anew. A trailing line end, which editors and `echo` add, is no part of a password.
+//! The directory is read at startup and then polled, because the kubelet updates it when the Secret changes. A trailing line break,
+//! which editors and `echo` add, is not part of a password.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -19,7 +19,7 @@ use tracing::{info, warn};
 /// A password file that cannot be used.
 #[derive(Debug, Error)]
 pub enum SecretError {
-    /// The file holds nothing.
+    /// The file is empty.
     #[error("the password file {} is empty", path.display())]
     Empty {
         /// The file.
@@ -31,24 +31,24 @@ pub enum SecretError {
         /// The file.
         path: PathBuf,
     },
-    /// The file exists and cannot be read, or is no text.
+    /// The file exists, but is unreadable or not UTF-8.
     #[error("cannot read the password file {}", path.display())]
     Unreadable {
         /// The file.
         path: PathBuf,
-        /// What the operating system said.
+        /// The I/O error.
         source: io::Error,
     },
 }
 
 /// The file with the hashes of clients' passwords.
 const CLIENTS: &str = "clients.sha256";
-/// What it says instead if anybody may log in.
+/// The content of that file if clients need no password.
 const OPEN: &str = "nopass";
-/// From one look at the files to the next. They lie in memory, and a change takes a minute to get there anyway.
+/// The polling interval. The files are in memory, and the kubelet takes up to a minute to update them anyway.
 const PERIOD: Duration = Duration::from_secs(2);
 
-/// Reads the passwords of all users; there are none without a folder, and then nobody can log in.
+/// Reads the passwords of all users. If no directory is configured there are none, and no user can log in.
 pub(crate) fn all(folder: &Path) -> Result<Secrets, SecretError> {
     if folder.as_os_str().is_empty() {
         return Ok(Secrets::default());
@@ -62,7 +62,7 @@ pub(crate) fn all(folder: &Path) -> Result<Secrets, SecretError> {
     })
 }
 
-/// The hashes of clients' passwords, one a line; nothing if anybody may ask for the master.
+/// The hashes of clients' passwords, one per line. `None` if clients need no password.
 fn read_hashes(folder: &Path) -> Result<Option<BTreeSet<String>>, SecretError> {
     let path = folder.join(CLIENTS);
     match fs::read_to_string(&path) {
@@ -73,8 +73,8 @@ fn read_hashes(folder: &Path) -> Result<Option<BTreeSet<String>>, SecretError> {
     }
 }
 
-/// Says for ever when others than these `known` passwords are in the folder. Files that cannot be used change
-/// nothing, and are told of once.
+/// Polls the directory, and reports whenever its passwords differ from the `known` ones. Unusable files change nothing, and each
+/// error is logged once.
 pub(crate) async fn watch(
     folder: PathBuf,
     mut known: Secrets,
@@ -94,7 +94,7 @@ pub(crate) async fn watch(
                 if present != known {
                     info!("read changed passwords");
                     known = present.clone();
-                    // Nobody is left to be told when the process ends.
+                    // This fails only while the process is shutting down.
                     drop(changes.send(ErrandInput::SecretsChanged(Box::new(present))));
                 }
             }
@@ -113,7 +113,7 @@ pub(crate) async fn watch(
 ///
 /// # Errors
 ///
-/// A file that gives no password.
+/// The file is missing, unreadable or empty.
 fn read(folder: &Path, user: &str) -> Result<String, SecretError> {
     let path = folder.join(user);
     let text = match fs::read_to_string(&path) {
@@ -130,11 +130,11 @@ fn read(folder: &Path, user: &str) -> Result<String, SecretError> {
     Ok(password.to_owned())
 }
 
-/// Reads the password of a `user` who need not exist: nothing if `folder` has no such file.
+/// Reads the password of an optional `user`. Returns an empty string if the file does not exist.
 ///
 /// # Errors
 ///
-/// A file that is there and gives no password.
+/// The file exists, but is unreadable or empty.
 fn read_optional(folder: &Path, user: &str) -> Result<String, SecretError> {
     match read(folder, user) {
         Err(SecretError::Missing { .. }) => Ok(String::new()),

@@ -1,5 +1,7 @@
-//! The start of a Duke with a sentinel.conf of its own, in stock's order: read everything, enter the
-//! folder, open every listening socket; only then is anything written.
+//! Starts Duke in standalone mode, from a sentinel.conf that Duke also rewrites with its state.
+//!
+//! The order is that of Redis Sentinel: read the configuration, change the directory and open all listeners. Only then are the PID
+//! file and the state written, so a second process with the same configuration fails without overwriting them.
 
 use std::fs::{self, OpenOptions};
 use std::io::{Write as _, stderr};
@@ -28,7 +30,7 @@ use crate::log::{self, LogFile};
 use crate::ready::Ready;
 use crate::store::{Form, Instance, Store, recover};
 
-/// Where the process's number is written if it goes to the background and nobody said where. Redis: the same.
+/// The default PID file of a daemon, as in Redis.
 const PIDFILE: &str = "/var/run/redis.pid";
 const NO_SYSLOG: &str =
     "syslog-enabled is ignored: Duke logs to its logfile, or to standard output";
@@ -36,14 +38,13 @@ const NO_SYSLOG: &str =
 /// A Duke whose sockets are open.
 pub(crate) struct Running<D> {
     pub(crate) driver: D,
-    /// Files to be removed at the end: the one with the process's number, and the socket.
+    /// The files to remove at exit: the PID file and the Unix socket.
     pub(crate) leavings: Vec<PathBuf>,
     pub(crate) scripts: Scripts,
     pub(crate) files: Files,
 }
 
-/// Opens every socket, then starts all tasks. None if that was left to another process, which is to go on in the
-/// background.
+/// Opens all sockets, and then starts all tasks. Returns `None` if this process has started a daemon instead.
 pub(crate) fn assemble(
     path: &Path,
     text: &str,
@@ -51,7 +52,7 @@ pub(crate) fn assemble(
 ) -> Result<Option<Running<impl Future<Output = Ended>>>, RunError> {
     let mut conf = Conf::read_including(text, added, &include).map_err(RunError::Conf)?;
     if conf.server.wants_syslog {
-        // Not by the log, which may lead nowhere.
+        // Print to standard error, because the log may be discarded.
         drop(writeln!(stderr(), "{NO_SYSLOG}"));
     }
     let Some(place) = daemon::place(&conf.server) else {
@@ -110,7 +111,7 @@ pub(crate) fn assemble(
     }))
 }
 
-/// What is read again when this process is told to: certificates and users. The file it was started with is its own.
+/// The files that `SIGHUP` reloads: certificates and the ACL file. The sentinel.conf is not reloaded, because Duke writes it.
 #[derive(Clone)]
 pub(crate) struct Files {
     server: ServerConf,
@@ -119,7 +120,7 @@ pub(crate) struct Files {
 }
 
 impl Files {
-    /// Reads all of them; whichever is wrong stays as it was.
+    /// Reloads the files. An invalid file leaves its previous settings active.
     pub(crate) fn read_again(&self) {
         daemon::reloads();
         match self.tls.renew(&Source::Conf(Box::new(self.server.clone()))) {
@@ -133,14 +134,14 @@ impl Files {
         }
         if let Some(path) = self.server.aclfile.clone() {
             let text = read_text(&path).map_err(|error| error.to_string());
-            // Nobody is there to hear of it at the end.
+            // This fails only while the process is shutting down.
             drop(self.read.send(ErrandInput::FileRead { path, text }));
         }
         daemon::reloaded();
     }
 }
 
-/// The files an `include` names. Redis: a pattern may match none, anything else must be there.
+/// Reads the files of an `include`. As in Redis, a pattern may match no file, but a plain path must exist.
 fn include(wanted: &str) -> Result<Vec<Included>, String> {
     if !wanted.contains(['*', '?', '[']) {
         return Ok(vec![included(Path::new(wanted))?]);
@@ -160,7 +161,7 @@ fn included(path: &Path) -> Result<Included, String> {
     })
 }
 
-/// Everything that can go wrong before anything is written.
+/// The results of all startup steps that can fail.
 struct Prepared {
     path: PathBuf,
     listeners: Vec<Listener>,
@@ -169,7 +170,7 @@ struct Prepared {
 }
 
 fn prepare(conf: &mut Conf, path: &Path, place: Place) -> Result<Prepared, RunError> {
-    // Before the folder is entered: the path may be relative to where we were started.
+    // Resolve the path before changing the directory, because it may be relative.
     let path = fs::canonicalize(path).map_err(|source| RunError::Unreadable {
         path: path.to_owned(),
         source,
@@ -191,14 +192,14 @@ fn prepare(conf: &mut Conf, path: &Path, place: Place) -> Result<Prepared, RunEr
         if conf.server.logfile.is_empty() {
             return error;
         }
-        // As stock: whoever named a log looks there.
+        // As in Redis Sentinel, report the error in the log file if one is configured.
         tracing::error!("{:#}", anyhow::Error::from(error));
         RunError::Told
     })?;
     let usual = (place == Place::Background).then(|| PIDFILE.to_owned());
     let pidfile = conf.server.pidfile.clone().or(usual).map(PathBuf::from);
     if let Some(pidfile) = &pidfile {
-        // As stock: a number that cannot be written is no reason not to run.
+        // As in Redis Sentinel, failing to write the PID file is not fatal.
         drop(fs::write(pidfile, format!("{}\n", std::process::id())));
     }
     let local = Some(&conf.server.local.path).filter(|path| !path.is_empty());
@@ -220,7 +221,7 @@ fn prepare(conf: &mut Conf, path: &Path, place: Place) -> Result<Prepared, RunEr
     })
 }
 
-/// Listens wherever clients may come in; says as well how links are to be made.
+/// Loads the TLS configuration, and opens all listeners.
 fn open_listeners(server: &ServerConf) -> Result<(Vec<Listener>, (Tls, Watch)), RunError> {
     let source = Source::Conf(Box::new(server.clone()));
     let (tls, watch) = Watch::start(source).map_err(RunError::Tls)?;
@@ -230,7 +231,7 @@ fn open_listeners(server: &ServerConf) -> Result<(Vec<Listener>, (Tls, Watch)), 
         let secured = listen_on(server, server.tls_port)?.into_iter();
         listeners.extend(secured.map(|listener| Listener::Secured(listener, acceptor.clone())));
     }
-    // Last: a second process of this configuration fails at a port, and must not take the first one's.
+    // Open the Unix socket last. A second process with this configuration then fails at a TCP port before it replaces the socket.
     if !server.local.path.is_empty() {
         let local = listen_locally(&server.local).map_err(RunError::Local)?;
         listeners.push(Listener::Local(local));
@@ -291,7 +292,7 @@ fn listen_on(server: &ServerConf, port: u16) -> Result<Vec<TcpListener>, RunErro
     }
     let mut listeners = Vec::new();
     for word in &server.bind {
-        // Redis: an address behind a minus may be missing on this host.
+        // As in Redis, a `-` prefix marks an address that this host may lack.
         let (optional, word) = match word.strip_prefix('-') {
             Some(word) => (true, word),
             None => (false, word.as_str()),
@@ -310,7 +311,7 @@ fn listen_on(server: &ServerConf, port: u16) -> Result<Vec<TcpListener>, RunErro
     Ok(listeners)
 }
 
-/// An address, or that of a host's name: of IPv4, as stock takes it.
+/// Parses an IP address, or resolves a host name to an IPv4 address as Redis Sentinel does.
 fn host_address(word: &str) -> Option<IpAddr> {
     let named = || (word, 0).to_socket_addrs().ok()?.find(SocketAddr::is_ipv4);
     word.parse()

@@ -1,11 +1,11 @@
-//! Duke's memory on disk: one file, written as a whole.
+//! Persists Duke's election state in one file, which is always written as a whole.
 //!
-//! Decides when a state counts as durable, and nothing about what it says. Writes beside the event
-//! loop, so a slow disk delays only what waits for it. A crash at any moment leaves the old state or
-//! the new one, in a file that people write, too (`rewrite`), as in one that is Duke's alone (`mirror`).
-//! A state that need not survive a power loss counts as durable once it is in the page cache (`boot`).
+//! This module decides when a state is durable, and does not interpret it. Writes run outside the event loop, so a slow disk delays
+//! only what depends on them. A crash at any moment leaves the old or the new state, both in a sentinel.conf that users also edit
+//! (`rewrite`) and in the private file of managed mode (`mirror`). A state that need not survive a power loss counts as durable
+//! once it is in the page cache (`boot`).
 //!
-//! A Duke that forgot a vote may vote twice, so a damaged file is a fatal error and never read as "no memory".
+//! A Duke that forgot a vote could vote twice, so a damaged file is a fatal error and is never treated as an empty state.
 
 mod boot;
 mod instance;
@@ -30,17 +30,17 @@ pub(crate) use self::instance::Instance;
 pub(crate) use self::rewrite::{Rewriter, recover};
 use self::sealed::SealedFile;
 
-/// How long to wait after a failed write, the first time and at most.
+/// The initial and the maximum delay after a failed write.
 const RETRY_PAUSE: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(1));
-/// How long nothing has to be written before the disk is given other work.
+/// How long the writer must be idle before it frees replaced files.
 const LULL: Duration = Duration::from_millis(200);
-/// From here on a write is worth a word: votes wait for it, and masters for votes.
+/// A write that takes this long is logged, because votes, and therefore failovers, wait for it.
 const SLOW: Duration = Duration::from_millis(500);
 
 /// Why the state file cannot be used.
 #[derive(Debug, Error)]
 pub enum StoreError {
-    /// The file was cut short, or changed by someone else.
+    /// The file was truncated, or modified by another program.
     #[error(
         "the state file {} is damaged ({reason}); starting without it could repeat a vote. Restore the file, or \
          move it away to start as a new Duke that recovers its state from the others",
@@ -49,10 +49,10 @@ pub enum StoreError {
     Damaged {
         /// The state file.
         path: PathBuf,
-        /// What is wrong with it.
+        /// The kind of damage.
         reason: &'static str,
     },
-    /// The folder the file would stand in does not exist.
+    /// The state file's directory does not exist.
     #[error(
         "the folder {} of the state file does not exist; create it, or name another file with \
          `duke state`",
@@ -62,21 +62,21 @@ pub enum StoreError {
         /// The folder.
         path: PathBuf,
     },
-    /// The file exists and cannot be read, or what was read cannot be flushed.
+    /// The file exists, but cannot be read or synced.
     #[error("cannot read or sync the state file {}", path.display())]
     Unreadable {
         /// The state file.
         path: PathBuf,
-        /// What the operating system said.
+        /// The I/O error.
         source: io::Error,
     },
 }
 
-/// Reads the state that was last made durable at `path`; `None` if there never was one.
+/// Reads the last durable state at `path`. Returns `None` if the file does not exist.
 ///
 /// # Errors
 ///
-/// A file that exists and has no whole copy of a state or cannot be flushed, or a folder that does not exist.
+/// The directory does not exist, or the file has no intact copy of a state or cannot be read or synced.
 pub fn load(path: &Path) -> Result<Option<String>, StoreError> {
     let folder = folder(path);
     if !folder.is_dir() {
@@ -99,8 +99,8 @@ pub fn load(path: &Path) -> Result<Option<String>, StoreError> {
     }
 }
 
-/// Reads a file, and sees that it is on disk. The process before may have been killed between writing and flushing it, and a vote
-/// that is read here is said again without another write.
+/// Reads a file and syncs it. The previous process may have been killed between its write and its sync, and a vote that is read
+/// here is repeated to peers without another write.
 fn read_flushed(path: &Path) -> io::Result<Vec<u8>> {
     let bytes = fs::read(path)?;
     File::open(path)?.sync_all()?;
@@ -108,28 +108,27 @@ fn read_flushed(path: &Path) -> io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
-/// What became of a state.
+/// The outcome of writing a state.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Written {
     /// Everything up to this sequence is durable.
     Durable(u64),
-    /// This one could not be written; it is tried again.
+    /// This sequence could not be written, and will be retried.
     Failed(u64),
 }
 
-/// How a file is written.
+/// The format of the state file.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Form {
-    /// As it is: a file that people write, too.
+    /// Plain text, in a file that users also edit.
     Plain,
-    /// Twice, and with seals that tell a damaged copy from a whole one.
+    /// Two copies, each with a checksum that detects damage.
     Sealed,
 }
 
-/// The one writer of the state file.
+/// The only writer of the state file.
 ///
-/// A newer state replaces an older one that was not begun yet; the acknowledgement of a sequence
-/// therefore stands for all before it.
+/// A newer state replaces an older one whose write has not begun. Acknowledging a sequence therefore covers all earlier ones.
 #[derive(Debug)]
 pub(crate) struct Store {
     wanted: watch::Sender<Option<Save>>,
@@ -173,7 +172,7 @@ impl Store {
     }
 }
 
-/// The file, and what is known of it from the last write.
+/// The file, with what the writer remembers from its last write.
 enum Target {
     Plain(Rewriter),
     Sealed(SealedFile),
@@ -195,7 +194,7 @@ impl Target {
         }
     }
 
-    /// Frees the room that former states take. No write waits for that.
+    /// Frees the disk space of replaced files in the background.
     fn tidy(&mut self) {
         if let Self::Plain(rewriter) = self {
             let replaced = rewriter.take_replaced();
@@ -212,7 +211,7 @@ async fn run(
 ) -> Target {
     let mut pause = None;
     let mut target = Target::new(&path, form);
-    // Starts the thread for it now, while that is still possible.
+    // Start the blocking thread now, before a process limit can prevent that.
     drop(spawn_blocking(|| ()).await);
     loop {
         // After a failure a newer state is tried at once, the same one after a pause.
@@ -271,7 +270,7 @@ fn folder(path: &Path) -> &Path {
     }
 }
 
-/// CRC-32 as in gzip; bit by bit, since a state has a few kilobytes.
+/// The CRC-32 of gzip. A bitwise loop is fast enough for a state of a few kilobytes.
 fn checksum(bytes: &[u8]) -> u32 {
     !bytes.iter().fold(u32::MAX, |sum, byte| {
         (0..8).fold(sum ^ u32::from(*byte), |sum, _| {

@@ -1,7 +1,7 @@
-//! Incoming connections: bytes in and out, as the driver says.
+//! Accepts client connections, and moves bytes between each socket and the driver.
 //!
-//! Decides nothing: whatever is read goes through the driver, which answers it or makes an event of it. A client
-//! that does not read its answers is not read from either. Knows no command.
+//! This module interprets no command. It passes all input to the driver, which replies or turns it into an event. A client that
+//! does not read its replies is not read from either, which limits the output that it can cause.
 
 use std::future::pending;
 use std::io;
@@ -24,17 +24,17 @@ use crate::connection::listener::{Incoming, Listener};
 use crate::connection::shared::{Place, Port, Shared};
 use crate::connection::tls::{READ_BYTES, Stream};
 
-/// Silence after which the kernel asks whether a client's host is still there.
+/// The idle time after which the kernel sends TCP keepalive probes.
 const KEEPALIVE: Duration = Duration::from_mins(5);
-/// Rest after the system refused to accept, for want of files or memory.
+/// The delay after a failed `accept`, for example for lack of file descriptors or memory.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
-/// Accepts connections for ever. Whoever gets no place is told so and closed, as stock does.
+/// Accepts connections until Duke shuts down. A client above the limit gets an error and is disconnected, as in Redis Sentinel.
 pub(crate) async fn accept(listener: Listener, port: Port, shared: Arc<Shared>) {
     loop {
         let accepted = tokio::select! {
             accepted = listener.accept() => accepted,
-            // Whoever connects to a Duke that ends is refused and asks another.
+            // Close the listener at shutdown, so that clients are refused and try another Duke.
             () = shared.lanes.closed() => return,
         };
         let incoming = match accepted {
@@ -52,16 +52,16 @@ pub(crate) async fn accept(listener: Listener, port: Port, shared: Arc<Shared>) 
         let may_shake_hands = matches!(incoming, Incoming::Secured(..) | Incoming::Either(..));
         tokio::spawn(attend(incoming, place));
         if may_shake_hands {
-            // A signature may take milliseconds, and thousands come back at once after a failover.
+            // A signature can take milliseconds, and thousands of clients reconnect at once after a failover.
             yield_now().await;
         }
     }
 }
 
-/// The task of one connection. One that is cut off frees its file at once, whatever it waits for.
+/// The task of one connection. An aborted connection frees its file descriptor at once, whatever it is waiting for.
 async fn attend(incoming: Incoming, place: Place) {
     let lane = || place.shared.with(|driver| driver.lane(place.client));
-    // A task is as large as its largest state for all its life, so what happens only once has memory of its own.
+    // A task keeps the memory of its largest state for its whole life, so steps that run only once are boxed.
     let welcome = Box::pin(welcome(incoming, &place));
     let connection = pin!(async {
         let Some(mut connection) = welcome.await else {
@@ -78,7 +78,8 @@ async fn attend(incoming: Incoming, place: Place) {
     }
 }
 
-/// Shakes hands where that is to be done. Whoever only pretends to has a place until that is taken away, and nothing else.
+/// Completes the TLS handshake, if any. A client that stalls in it holds only its connection slot, until it is evicted or times
+/// out.
 async fn welcome(incoming: Incoming, place: &Place) -> Option<Connection<'_>> {
     let from = incoming.address();
     match Box::pin(incoming.handshake()).await {
@@ -88,7 +89,7 @@ async fn welcome(incoming: Incoming, place: &Place) -> Option<Connection<'_>> {
             let error = error.to_string();
             let failed = ErrandInput::HandshakeFailed { from, error };
             let told = place.shared.lanes.send(Lane::Public, Event::Errand(failed));
-            // Nobody hears it if the driver's task is gone.
+            // This fails only if the driver's task has ended.
             drop(told.await);
         }
     }
@@ -101,7 +102,7 @@ struct Connection<'a> {
 }
 
 impl<'a> Connection<'a> {
-    /// Tells the driver of a client that may be served. Its certificate names `users`.
+    /// Registers a client with the driver. `users` are the names in its certificate.
     async fn join(place: &'a Place, stream: Stream, users: Vec<String>) -> Result<Self, Abandoned> {
         if let Some(socket) = stream.socket()
             && let Err(error) = prepare(socket)
@@ -127,13 +128,13 @@ impl<'a> Connection<'a> {
         Ok(connection)
     }
 
-    /// Reads and writes by turns, until the driver has the connection closed.
+    /// Alternates between reading and writing until the driver closes the connection.
     async fn converse(&mut self) -> Result<(), Abandoned> {
         let client = self.place.client;
         let mut buffer = BytesMut::new();
-        // Whether anything more is to come, whether what came may hold requests, and whether anything can be written.
+        // Whether more input can arrive, whether the buffer may hold requests, and whether the socket still accepts writes.
         let (mut reads, mut unread, mut writes) = (true, false, true);
-        // The last read took all that it might.
+        // Whether the last read filled its limit.
         let mut has_more = false;
         let mut heard = Instant::now();
         loop {
@@ -152,7 +153,7 @@ impl<'a> Connection<'a> {
                 match self.receive(&mut buffer) {
                     Received::Answered => {
                         unread = !buffer.is_empty();
-                        // Whoever never stops asking takes turns with everybody else.
+                        // Yield periodically, so that a client that never stops sending cannot starve other tasks.
                         consume_budget().await;
                         continue;
                     }
@@ -198,7 +199,8 @@ impl<'a> Connection<'a> {
         self.place.shared.lanes.send(self.lane(), event)
     }
 
-    /// More is there, and reading it would not wait: also what is no request has to take turns. Says how much may be read.
+    /// Waits for a turn before reading more of a full socket, and returns how many bytes may be read. Such a read never blocks, so
+    /// input that contains no request could otherwise starve other tasks.
     async fn take_turn(&self) -> usize {
         let has_room = self.place.shared.lanes.take_turn(self.lane()).await;
         if has_room { READ_BYTES } else { FREE_BYTES }
@@ -210,7 +212,7 @@ impl<'a> Connection<'a> {
     }
 }
 
-/// Waits until somebody heard of last then has said nothing for as long as it may.
+/// Waits until a client that last sent data at `heard` has reached the idle timeout.
 async fn quiet_since(heard: Instant, idle_max: Option<Duration>) {
     match idle_max {
         Some(longest) => sleep_until(heard + longest).await,

@@ -1,11 +1,11 @@
-//! How clients share Duke's one thread, and the ways from their sockets to the driver's task.
+//! Shares Duke's single thread between clients, and queues their events for the driver's task.
 //!
-//! That thread also reads servers' answers and keeps time. If whoever sends most got most of it, strangers could have answers lie
-//! unread until a living master counts as down, and votes wait until elections fail. So:
+//! The same thread reads the servers' replies and runs the timers. If busy clients could monopolise it, unauthenticated traffic
+//! could delay replies until a healthy master counted as down, and delay votes until elections failed. Therefore:
 //!
-//! - members of a closed group that have logged in have a [`Lane`] of their own, which is served first;
-//! - the connections of all others together make way for links, timers and members when a pass of the runtime takes long;
-//! - among these, who sends much waits for who sends little. That is all that helps the votes of an open group.
+//! - Authenticated members of a managed group have their own [`Lane`] (queue), which is served first.
+//! - All other connections share a time slice per iteration of the runtime, and then yield to links, timers and members.
+//! - Among those, clients that send much wait for clients that send little. In standalone mode, only this rule protects votes.
 
 use std::future::poll_fn;
 use std::mem;
@@ -19,24 +19,24 @@ use duke_core::driver::{Event, Lane};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::task::yield_now;
 
-/// Events that may wait in each lane before their senders do.
+/// The number of events that each lane holds before senders must wait.
 const EVENTS_MAX: usize = 1024;
-/// From this [weight](Event::weight) on an event is bulk: it is more than a library's greeting and its question.
+/// The [weight](Event::weight) from which an event counts as bulk: more than a client library's handshake and one query.
 const BULKY: u32 = 5;
-/// The weight of all bulk that may wait for the driver.
+/// The maximum total weight of bulk events that wait for the driver.
 const BULK_MAX: usize = 1024;
-/// Bytes that are read of a client at a time without a turn.
+/// How many bytes are read from a client at once without waiting for a turn.
 pub(crate) const FREE_BYTES: usize = 2048;
-/// Turns in one pass of the runtime.
+/// The number of turns for large reads in one iteration of the runtime.
 const TURNS: usize = 8;
-/// After so much work a connection waits for the end of the runtime's pass, and begins the count anew; in nanoseconds.
+/// After this many nanoseconds of a slice, one connection yields to the runtime and then starts a new slice.
 const RECOUNT_NANOS: u64 = 2_000_000;
-/// For how long connections may run in one pass before those of the public make way, in nanoseconds.
+/// How many nanoseconds connections may run in one slice before the public ones must yield.
 const SLICE_NANOS: u64 = 20_000_000;
-/// How many of them stand in the runtime's queue after that. The others wait outside of it, in their order.
+/// How many public connections then stay in the runtime's queue. The others wait outside it, in arrival order.
 const RUNNERS: usize = 16;
 
-/// Where clients' connections leave their events.
+/// The sending ends of the lanes, for clients' connections.
 #[derive(Debug)]
 pub(crate) struct Lanes {
     members: mpsc::Sender<Event>,
@@ -44,27 +44,27 @@ pub(crate) struct Lanes {
     bulk: Arc<Semaphore>,
     turns: Semaphore,
     runners: Semaphore,
-    /// How much of the present slice is used up, in nanoseconds.
+    /// The nanoseconds used of the current slice.
     spent: AtomicU64,
-    /// How many slices there were before it.
+    /// The number of earlier slices.
     slices: AtomicU64,
 }
 
-/// Where the driver's task finds them.
+/// The receiving ends of the lanes, for the driver's task.
 #[derive(Debug)]
 pub(crate) struct Arrivals {
     members: mpsc::Receiver<Event>,
     public: mpsc::Receiver<Waiting>,
 }
 
-/// An event, and the room that it takes if it is bulk.
+/// An event, with its share of the bulk limit if it is bulk.
 type Waiting = (Event, Option<OwnedSemaphorePermit>);
 
-/// The driver's task is gone.
+/// The driver's task has ended.
 #[derive(Debug)]
 pub(crate) struct Abandoned;
 
-/// Both ends of empty lanes.
+/// Creates both ends of the lanes.
 pub(crate) fn lanes() -> (Lanes, Arrivals) {
     let (to_members, members) = mpsc::channel(EVENTS_MAX);
     let (to_public, public) = mpsc::channel(EVENTS_MAX);
@@ -81,7 +81,7 @@ pub(crate) fn lanes() -> (Lanes, Arrivals) {
 }
 
 impl Lanes {
-    /// Waits until an event has its place in a lane.
+    /// Queues an event, and waits for room if the lane is full.
     pub(crate) async fn send(&self, lane: Lane, event: Event) -> Result<(), Abandoned> {
         if lane == Lane::Members {
             return self.members.send(event).await.map_err(|_| Abandoned);
@@ -93,8 +93,8 @@ impl Lanes {
         self.public.send((event, room)).await.map_err(|_| Abandoned)
     }
 
-    /// Waits for the turn of a client whose socket holds more than was read. Says whether there is room for more than
-    /// [`FREE_BYTES`] of it.
+    /// Waits for the turn of a client whose socket has more input. Returns whether the load allows reading more than
+    /// [`FREE_BYTES`].
     pub(crate) async fn take_turn(&self, lane: Lane) -> bool {
         let _turn = match lane {
             Lane::Members => None,
@@ -104,8 +104,8 @@ impl Lanes {
         self.turns.available_permits() > 0 && self.bulk.available_permits() > 0
     }
 
-    /// Runs a `connection` to its end, within the public's slices while that is its `lane`. Goes by the clock, since neither
-    /// bytes nor requests tell what TLS costs.
+    /// Runs a `connection` to its end, within the shared time slices while its `lane` is the public one. It measures elapsed time,
+    /// because counts of bytes or requests do not show the cost of TLS.
     pub(crate) async fn run(&self, mut connection: Pin<&mut impl Future>, lane: impl Fn() -> Lane) {
         loop {
             if self.is_crowded() && lane() == Lane::Public {
@@ -127,7 +127,7 @@ impl Lanes {
         }
     }
 
-    /// Whether the slice is used up, or others wait for their part of one.
+    /// Whether the slice is used up, or other connections are waiting to run.
     fn is_crowded(&self) -> bool {
         self.is_spent() || self.runners.available_permits() == 0
     }
@@ -143,7 +143,7 @@ impl Lanes {
         }
     }
 
-    /// Lets sockets be polled, and all tasks run that are ready. Of all who wait so in one slice the first begins the next.
+    /// Lets the runtime poll sockets and run all ready tasks. The first task to resume starts the next slice.
     async fn next_slice(&self) {
         let before = self.slices.load(Ordering::Relaxed);
         yield_now().await;
@@ -152,13 +152,13 @@ impl Lanes {
         }
     }
 
-    /// Waits until the driver's task is gone.
+    /// Waits until the driver's task has ended.
     pub(crate) async fn closed(&self) {
         self.public.closed().await;
     }
 }
 
-/// Waits until this task is woken by whatever it has polled before.
+/// Waits until a future that this task polled earlier wakes it.
 async fn woken() {
     let mut has_waited = false;
     poll_fn(|_| {
@@ -172,7 +172,7 @@ async fn woken() {
 }
 
 impl Arrivals {
-    /// Waits for the next event; nothing once all connections' tasks are gone. May be given up at any time.
+    /// Waits for the next event, members first. Returns `None` once the senders are dropped. Cancel-safe.
     pub(crate) async fn next(&mut self) -> Option<Event> {
         tokio::select! {
             biased;
@@ -181,7 +181,7 @@ impl Arrivals {
         }
     }
 
-    /// The next event, if one is there already.
+    /// The next event, if one is already queued.
     pub(crate) fn try_next(&mut self) -> Option<Event> {
         let member = self.members.try_recv().ok();
         member.or_else(|| self.public.try_recv().ok().map(|(event, _)| event))

@@ -1,8 +1,8 @@
-//! Outgoing connections to data nodes and other Dukes.
+//! Outgoing connections to data servers and other Dukes.
 //!
-//! Connects once, writes commands without waiting for answers, and hands on whatever comes. When to connect, what
-//! to say, what an answer belongs to and when to give up is the driver's business; every end is reported to it as a
-//! typed reason, and a connection that ended stays ended. What was not sent when a link is given up is never sent.
+//! A link connects once, pipelines commands and forwards every reply. The driver decides when to connect, what to send and when to
+//! give up, and matches replies to commands. A link reports why it ended and never reconnects. Commands that are unsent when a link
+//! is dropped are never sent.
 
 use std::io;
 use std::net::SocketAddr;
@@ -23,9 +23,10 @@ use tracing::debug;
 use crate::connection::outbox::Outbox;
 use crate::connection::tls::{Connector, READ_BYTES, Stream};
 
-/// One outgoing connection; dropping it resets the connection without a report. An order that still
-/// waits in the socket is withdrawn by that: closed in order, the system would deliver it when it can,
-/// be it minutes later, and a server that was taken for dead would obey.
+/// One outgoing connection. Dropping it resets the connection and reports no event.
+///
+/// The reset discards commands in the socket's send buffer. After an orderly close the kernel could deliver them minutes later, and
+/// a server that was presumed dead would execute them.
 #[derive(Debug)]
 pub(crate) struct Link {
     outbox: Arc<Outbox>,
@@ -33,7 +34,7 @@ pub(crate) struct Link {
 }
 
 impl Link {
-    /// Starts to connect to `address`, by TLS if there is a `connector`; gives up after `patience`.
+    /// Starts connecting to `address`, with TLS if there is a `connector`, and times out after `patience`.
     pub(crate) fn start(
         link: LinkId,
         address: SocketAddr,
@@ -51,12 +52,12 @@ impl Link {
         Self { outbox, task }
     }
 
-    /// Takes a command, which [`Link::push`] sends.
+    /// Queues a command for [`Link::push`].
     pub(crate) fn send(&self, words: &[Bytes]) {
         self.outbox.append(|buffer| encode_command(words, buffer));
     }
 
-    /// Sends everything taken so far, in one packet if it fits, and without waking the connection's task.
+    /// Sends the queued commands together, if possible without waking the connection's task.
     pub(crate) fn push(&self) {
         self.outbox.push();
     }
@@ -98,7 +99,7 @@ impl Connection {
         self.report(Event::LinkDown { link, error }).await;
     }
 
-    /// Writes and reads by turns until the connection ends.
+    /// Alternates between writing and reading until the connection ends.
     async fn converse(&self, mut stream: Stream) -> LinkError {
         let mut decoder = ReplyDecoder::new(ReplyLimit::default());
         let mut buffer = BytesMut::new();
@@ -116,7 +117,7 @@ impl Connection {
                     let delivered = self.deliver(&mut decoder, &mut buffer).await;
                     match taken {
                         Ok(0) => return LinkError::Closed,
-                        // More is there: the driver takes this first, so that little waits of each link.
+                        // More input is waiting. Let the driver process this first, which keeps each link's backlog small.
                         Ok(READ_BYTES..) => yield_now().await,
                         Ok(_) => {}
                         Err(error) => return reason(&error),
@@ -129,7 +130,7 @@ impl Connection {
         }
     }
 
-    /// Hands on every whole frame.
+    /// Forwards every complete frame to the driver.
     async fn deliver(
         &self,
         decoder: &mut ReplyDecoder,
@@ -150,13 +151,13 @@ impl Connection {
             }
         }
         if buffer.is_empty() {
-            // Thousands of links wait nearly all the time, and need no memory for that.
+            // Free the buffer, because thousands of links are idle nearly all the time.
             *buffer = BytesMut::new();
         }
         Ok(())
     }
 
-    /// False when the driver is gone.
+    /// Returns false if the driver's task has ended.
     async fn report(&self, event: Event) -> bool {
         // Unlike `send` this keeps no further copies of the event in every link's task.
         let place = self.events.reserve().await;
@@ -164,7 +165,7 @@ impl Connection {
     }
 }
 
-/// Whether this process, or this host, has no file or no memory left for a socket.
+/// Whether the process or host has run out of file descriptors or memory for sockets.
 fn is_shortage(error: &io::Error) -> bool {
     let short = [Errno::MFILE, Errno::NFILE, Errno::NOBUFS, Errno::NOMEM];
     Errno::from_io_error(error).is_some_and(|error| short.contains(&error))
@@ -173,16 +174,16 @@ fn is_shortage(error: &io::Error) -> bool {
 async fn connect(address: SocketAddr, connector: Option<Connector>) -> io::Result<Stream> {
     let stream = TcpStream::connect(address).await?;
     stream.set_nodelay(true)?;
-    // However it ends, it is reset.
+    // Closing the socket then always resets the connection.
     stream.set_zero_linger()?;
     match connector {
         None => Ok(Stream::Plain(Arc::new(stream))),
-        // Boxed, because a task is as large as its largest state for all its life.
+        // Boxed, because a task keeps the memory of its largest state for its whole life.
         Some(connector) => Box::pin(connector.handshake(stream, address)).await,
     }
 }
 
-/// The typed reason for an error of the operating system.
+/// Classifies an I/O error for the driver.
 fn reason(error: &io::Error) -> LinkError {
     use io::ErrorKind as Kind;
     let kind = error.kind();
@@ -202,7 +203,7 @@ fn reason(error: &io::Error) -> LinkError {
     } else if is(&[Kind::HostUnreachable, Kind::NetworkUnreachable]) {
         LinkError::Unreachable
     } else if is(&[Kind::InvalidData]) {
-        // Only TLS finds data invalid.
+        // Only the TLS layer reports invalid data.
         LinkError::Untrusted
     } else {
         LinkError::Other

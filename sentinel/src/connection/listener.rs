@@ -1,6 +1,6 @@
-//! Where clients connect: TCP ports, with TLS or without, and a socket in the file system.
+//! Accepts clients on TCP ports, with or without TLS, and on a Unix socket.
 //!
-//! Decides nothing about clients: takes them in, and makes one kind of stream of all of them.
+//! Every kind of connection becomes the same stream type. The driver decides whether to admit a client.
 
 mod local;
 mod tcp;
@@ -18,25 +18,25 @@ pub use self::{local::LocalError, tcp::ListenError};
 pub(crate) use self::{local::listen_locally, tcp::listen};
 use crate::connection::tls::{Acceptor, HandshakeError, Stream};
 
-/// The first byte of everybody who begins with a TLS handshake. No request begins with it.
+/// The first byte of a TLS handshake. No RESP request begins with it.
 const HANDSHAKE: u8 = 0x16;
-/// How long a client may think before it counts as one without TLS, which may be silent.
+/// How long to wait for a client's first byte before treating it as plaintext. Only plaintext clients may stay silent.
 const FIRST_BYTE_PATIENCE: Duration = Duration::from_secs(5);
 
 /// A listening socket.
 #[derive(Debug)]
 pub(crate) enum Listener {
-    /// A port for plain connections.
+    /// A plaintext port.
     Plain(TcpListener),
     /// A port for TLS.
     Secured(TcpListener, Acceptor),
-    /// A port for both, told apart by the first byte.
+    /// A port for both plaintext and TLS, which the first byte distinguishes.
     Either(TcpListener, Acceptor),
-    /// A socket in the file system.
+    /// A Unix socket.
     Local(UnixListener),
 }
 
-/// A client that connected, and has said nothing yet.
+/// An accepted connection from which nothing has been read yet.
 #[derive(Debug)]
 pub(crate) enum Incoming {
     Plain(TcpStream, SocketAddr),
@@ -46,7 +46,7 @@ pub(crate) enum Incoming {
 }
 
 impl Listener {
-    /// Waits for the next one.
+    /// Waits for the next connection.
     pub(crate) async fn accept(&self) -> io::Result<Incoming> {
         match self {
             Self::Plain(listener) => {
@@ -70,7 +70,7 @@ impl Listener {
 }
 
 impl Incoming {
-    /// Where it comes from. Whoever comes by the file system is on this host, and nothing more is known.
+    /// The client's address. A client of the Unix socket is reported as localhost.
     pub(crate) fn address(&self) -> SocketAddr {
         match self {
             Self::Plain(_, address)
@@ -80,8 +80,8 @@ impl Incoming {
         }
     }
 
-    /// Turns it away with a line. Best effort: the socket's buffer is empty, so the line fits or the client is
-    /// gone.
+    /// Sends an error line and closes the connection. One attempt suffices: the send buffer is empty, so the line fits unless the
+    /// client has disconnected.
     pub(crate) fn refuse(self, line: &[u8]) {
         let address = self.address();
         let told = match self {
@@ -93,11 +93,11 @@ impl Incoming {
         debug!(%address, ?told, "refused a client");
     }
 
-    /// Shakes hands where that is to be done, and tells the users that the client's certificate names, if these are to log in
-    /// by it.
+    /// Completes the TLS handshake, if any. Also returns the users in the client's certificate, if certificate login is enabled.
     ///
     /// # Errors
-    /// When it comes to nothing.
+    ///
+    /// The handshake fails.
     pub(crate) async fn handshake(self) -> Result<(Stream, Vec<String>), HandshakeError> {
         let stream = match self {
             Self::Plain(stream, _) => Stream::Plain(Arc::new(stream)),
@@ -116,7 +116,7 @@ impl Incoming {
     }
 }
 
-/// Waits for a client's first byte, and leaves it where it is.
+/// Waits for a client's first byte without consuming it.
 async fn begins_handshake(stream: &TcpStream) -> bool {
     let mut first = [0];
     let seen = timeout(FIRST_BYTE_PATIENCE, stream.peek(&mut first)).await;

@@ -1,6 +1,6 @@
-//! Commands on their way out of one link.
+//! Buffers the outgoing commands of one link.
 //!
-//! Whoever appends never waits: what the socket takes is written at once, and the rest by the link's own task.
+//! The driver's task never waits here. It writes what the socket accepts immediately, and the link's task writes the rest.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -8,36 +8,35 @@ use bytes::{Buf as _, BytesMut};
 use tokio::net::TcpStream;
 use tokio::sync::Notify;
 
-/// A queue of bytes between the driver's task and one link's.
+/// A queue of bytes from the driver's task to a link's task.
 #[derive(Debug, Default)]
 pub(crate) struct Outbox {
     state: Mutex<State>,
-    /// There is something for the link's task to write.
+    /// Signals that the link's task has bytes to write.
     woken: Notify,
 }
 
 #[derive(Debug, Default)]
 struct State {
-    /// Where bytes may be written without the link's task, if they may.
+    /// The socket for direct writes. `None` with TLS, or before the connection is established.
     socket: Option<Arc<TcpStream>>,
     pending: BytesMut,
-    /// The link's task is writing what came before.
+    /// Whether the link's task is still writing earlier bytes.
     writing: bool,
 }
 
 impl Outbox {
-    /// The connection stands; what is written to `socket`, if there is one, goes out as it is.
+    /// Records that the connection is established. Bytes can be written directly to `socket`, if there is one.
     pub(crate) fn open(&self, socket: Option<Arc<TcpStream>>) {
         self.lock().socket = socket;
     }
 
-    /// Lets `print` append to what is to be written.
+    /// Lets `print` append to the pending bytes.
     pub(crate) fn append(&self, print: impl FnOnce(&mut BytesMut)) {
         print(&mut self.lock().pending);
     }
 
-    /// Writes what the socket takes just now; the link's task is woken for the rest. It saves that task a turn for
-    /// every command.
+    /// Writes what the socket accepts now, and wakes the link's task for the rest. This avoids a task switch for every command.
     pub(crate) fn push(&self) {
         let mut state = self.lock();
         let State {
@@ -49,12 +48,12 @@ impl Outbox {
             && !*writing
             && !pending.is_empty()
         {
-            // An error is found again by the task.
+            // If this fails, the link's task gets the error again.
             if let Ok(written) = socket.try_write(pending) {
                 pending.advance(written);
             }
             if pending.is_empty() {
-                // No buffer is kept: there may be thousands of links.
+                // Free the buffer, because there may be thousands of links.
                 *pending = BytesMut::new();
                 return;
             }
@@ -63,12 +62,12 @@ impl Outbox {
         self.woken.notify_one();
     }
 
-    /// The link is given up: what waits is never sent, and the socket is closed as soon as its task lets go.
+    /// Discards the pending bytes. The socket closes once the link's task has dropped it too.
     pub(crate) fn close(&self) {
         *self.lock() = State::default();
     }
 
-    /// What the link's task is to write now, if anything; what it was given last counts as written.
+    /// The next bytes for the link's task to write. Calling this means that the previous ones have been written.
     pub(crate) fn next(&self) -> Option<BytesMut> {
         let mut state = self.lock();
         state.writing = !state.pending.is_empty();
@@ -81,7 +80,7 @@ impl Outbox {
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        // A panic ends the process; a poisoned lock is never met.
+        // A panic ends the process, so the lock is never poisoned.
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

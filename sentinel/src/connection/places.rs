@@ -1,19 +1,19 @@
-//! How many clients the limit of open files leaves room for.
+//! Raises the open file limit, and reduces `maxclients` to fit it, so that clients cannot use up the descriptors that links need.
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tracing::warn;
 
-/// Files Duke needs besides those of its clients and of its masters: state, log, listeners, scripts.
+/// File descriptors for the state file, log, listeners and scripts.
 const RESERVED_FILES: usize = 64;
-/// Files for each master: two links to it and to every replica, one to every other sentinel.
+/// File descriptors per master: two links to it and to each replica, and one to each other sentinel.
 const FILES_PER_MASTER: usize = 16;
-/// What is asked for at least, as far as it is allowed: masters may be added later, and probes need files, too. Linux: `fs.nr_open`.
+/// The lowest limit to request, which is Linux's default `fs.nr_open`. Masters may be added later, and probes need descriptors too.
 const FILES_WANTED: usize = 1024 * 1024;
 
-/// How many clients there may be, given how many files the system lets us open.
+/// The number of clients that the open file limit allows, at most `wanted`.
 ///
-/// Asks it for more than `wanted` clients and the links of `masters` need. Clients get what is left
-/// beside the links, so that they can never take these from Duke; one at least.
+/// Raises the limit first. Clients get the descriptors that remain after reserving those for the links of `masters`, but at least
+/// one.
 pub(crate) fn places(wanted: usize, masters: usize) -> usize {
     let reserved = RESERVED_FILES.saturating_add(masters.saturating_mul(FILES_PER_MASTER));
     let needed = wanted.saturating_add(reserved).max(FILES_WANTED);
@@ -31,7 +31,7 @@ pub(crate) fn places(wanted: usize, masters: usize) -> usize {
     wanted.min(most)
 }
 
-/// Raises the limit of open files to `needed` if it is lower; says what it is then.
+/// Raises the open file limit towards `needed`, and returns the resulting limit.
 fn allow_files(needed: u64) -> u64 {
     let limit = getrlimit(Resource::Nofile);
     let current = limit.current.unwrap_or(u64::MAX);

@@ -1,8 +1,8 @@
-//! What the tasks of all connections share with the driver's task: the driver itself, and the clients' sockets.
+//! The state that all connection tasks share with the driver's task: the driver itself and the clients' sockets.
 //!
-//! Decides nothing but when sockets have their turns: together, once everybody who was ready has been heard, which
-//! costs both sides fewer turns than one at a time; and so many in a row that others are not kept waiting.
-//! One thread runs all tasks, so nobody ever waits for the lock; it is never held while anything is waited for.
+//! Replies are written in batches after all ready input has been read, which saves wake-ups on both sides. A batch has a size
+//! limit, so that it cannot starve other tasks. All tasks run on one thread and none holds the lock across an `await`, so the lock
+//! is never contended.
 
 use std::collections::HashMap;
 use std::net::SocketAddr;
@@ -18,20 +18,20 @@ use tokio::time::Instant;
 
 use crate::connection::lanes::Lanes;
 
-/// Sockets that are written to in a row, some two milliseconds.
+/// The number of sockets that are written in one batch, which takes about two milliseconds.
 const TURNS_MAX: usize = 256;
 
-/// Everything clients' connections have in common, whichever listener they come to.
+/// The state that all client connections share, whichever listener accepted them.
 #[derive(Debug)]
 pub(crate) struct Shared {
     state: Mutex<State>,
-    /// Somebody's socket is to have a turn.
+    /// Signals that a client's socket has output or other work pending.
     ready: Notify,
-    /// What clients leave to the engine, for the driver's task.
+    /// The queues of client events for the driver's task.
     pub(crate) lanes: Lanes,
-    /// How long a client may say nothing.
+    /// The clients' idle timeout.
     pub(crate) idle_max: Option<Duration>,
-    /// The clock's zero.
+    /// The instant that the engine's clock counts from.
     begin: Instant,
 }
 
@@ -41,20 +41,20 @@ struct State {
     sockets: HashMap<ClientId, Arc<Socket>>,
 }
 
-/// One client's socket, as far as others than its own task may touch it.
+/// The parts of a client's socket that other tasks may use.
 #[derive(Debug, Default)]
 pub(crate) struct Socket {
-    /// Set once bytes can be written to it as they are, if ever.
+    /// The socket for direct writes, once a plaintext TCP client has joined.
     plain: OnceLock<Arc<TcpStream>>,
     /// There is work for the connection's task.
     pub(crate) woken: Notify,
-    /// The connection is to be dropped, whatever its task is doing.
+    /// Signals that the connection must be dropped, whatever its task is doing.
     pub(crate) aborted: Notify,
 }
 
 impl Shared {
-    /// Begins to give sockets their turns. Events of clients go to `lanes`; of each that says nothing for
-    /// `idle_max`, too.
+    /// Starts the task that flushes sockets. Client events go to `lanes`, including one for each client that is idle for
+    /// `idle_max`.
     pub(crate) fn start(driver: Driver, idle_max: Option<Duration>, lanes: Lanes) -> Arc<Self> {
         let sockets = HashMap::new();
         let shared = Arc::new(Self {
@@ -68,7 +68,7 @@ impl Shared {
         shared
     }
 
-    /// Ends with the runtime, or at a turn when nobody else has it any more.
+    /// Flushes sockets until the runtime ends, or until this task holds the only reference.
     async fn transmit(self: Arc<Self>) {
         while Arc::strong_count(&self) > 1 {
             self.ready.notified().await;
@@ -78,7 +78,7 @@ impl Shared {
         }
     }
 
-    /// Writes what sockets take just now, for some of those that are ready; true if others are still.
+    /// Writes one batch of pending output without blocking. Returns whether more sockets are ready.
     pub(crate) fn flush(&self) -> bool {
         let mut state = self.lock();
         let State { driver, sockets } = &mut *state;
@@ -86,7 +86,7 @@ impl Shared {
             let turn = driver.transmit(|client, bytes| {
                 let socket = sockets.get(&client);
                 let plain = socket.and_then(|socket| socket.plain.get());
-                // An error is found again by the connection's task.
+                // If this fails, the connection's task gets the error again.
                 plain.map_or(0, |plain| plain.try_write(bytes).unwrap_or(0))
             });
             let Some((client, wake)) = turn else {
@@ -104,7 +104,7 @@ impl Shared {
         driver.is_any_ready()
     }
 
-    /// Has the driver do something; sockets that became ready by it have their turns soon.
+    /// Runs `act` on the driver, and schedules a flush if that produced output.
     pub(crate) fn with<T>(&self, act: impl FnOnce(&mut Driver) -> T) -> T {
         let mut state = self.lock();
         let was_ready = state.driver.is_any_ready();
@@ -115,7 +115,7 @@ impl Shared {
         done
     }
 
-    /// A place for somebody who connected, if there is one.
+    /// Reserves a connection slot for a new client, if one is free.
     pub(crate) fn admit(self: &Arc<Self>, address: SocketAddr, port: &Port) -> Option<Place> {
         let external = match port {
             Port::Internal => None,
@@ -137,13 +137,13 @@ impl Shared {
         Time::from_millis(u64::try_from(elapsed).unwrap_or(u64::MAX))
     }
 
-    /// The moment at which the clock shows `time`.
+    /// Converts a time of the engine's clock to an `Instant`.
     pub(crate) fn instant(&self, time: Time) -> Instant {
         self.begin + Duration::from_millis(time.as_millis())
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        // A panic ends the process; a poisoned lock is never met.
+        // A panic ends the process, so the lock is never poisoned.
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -163,7 +163,7 @@ impl Port {
     }
 }
 
-/// A client's place, until it is dropped.
+/// A client's connection slot, which is released when this is dropped.
 #[derive(Debug)]
 pub(crate) struct Place {
     pub(crate) client: ClientId,
@@ -174,7 +174,7 @@ pub(crate) struct Place {
 }
 
 impl Place {
-    /// Bytes may be written to the client's socket as they are.
+    /// Allows direct writes to the client's plaintext socket.
     pub(crate) fn open(&self, plain: Arc<TcpStream>) {
         self.socket.plain.get_or_init(|| plain);
     }

@@ -1,8 +1,8 @@
-//! TLS: what the `tls-*` directives mean for accepting connections and for making them.
+//! Builds the TLS configuration for incoming and outgoing connections from the `tls-*` directives.
 //!
-//! Decides who is trusted, what is presented, and how long and how many handshakes may be under way.
-//! Reads the files named at the start, and again when they change ([`watch`]). Peers must have a certificate of a trusted
-//! authority. As in stock, any name in it will do, since servers are known by address; a closed group may say which.
+//! It selects the trusted CAs and Duke's own certificate, and limits the duration and number of client handshakes. The files are
+//! read at startup and again when they change ([`watch`]). A server or sentinel must present a certificate from a trusted CA. As in
+//! Redis Sentinel, any name in it is accepted, because servers are known by address. Managed mode can require specific names.
 
 mod files;
 mod key;
@@ -35,28 +35,28 @@ pub(crate) use self::stream::{READ_BYTES, Stream};
 use self::user::UserField;
 pub(crate) use self::watch::{Source, Watch};
 
-/// Handshakes of clients under way at a time; beyond, whoever has most of them loses its oldest.
+/// The maximum number of concurrent client handshakes. Above it, the address with the most loses its oldest.
 const HANDSHAKES_MAX: usize = 1024;
 /// How long a client's handshake may take.
 const HANDSHAKE_PATIENCE: Duration = Duration::from_secs(5);
-/// The directives that say who we are to clients: certificate, key, and the key's pass phrase.
+/// The directives for the certificate, key and pass phrase that Duke presents to clients.
 const SERVER_IDENTITY: [&str; 3] = ["tls-cert-file", "tls-key-file", "tls-key-file-pass"];
-/// The same to those we call, where that is somebody else.
+/// The corresponding directives for outgoing connections, if those use another certificate.
 const CLIENT_IDENTITY: [&str; 3] = [
     "tls-client-cert-file",
     "tls-client-key-file",
     "tls-client-key-file-pass",
 ];
 
-/// TLS directives that cannot be obeyed.
+/// Why the TLS configuration cannot be used.
 #[derive(Debug, Error)]
 pub enum TlsError {
-    /// A line of a file of directives that cannot be obeyed.
+    /// An invalid line in the file of TLS directives.
     #[error("cannot follow '{}'", path.display())]
     Directive {
         /// The file.
         path: PathBuf,
-        /// The line, and what is wrong.
+        /// The line and its error.
         source: ConfError,
     },
     /// A key that needs a pass phrase to be read, and none is configured.
@@ -64,33 +64,33 @@ pub enum TlsError {
     Encrypted {
         /// The key's file.
         path: PathBuf,
-        /// Where the phrase is to stand.
+        /// The directive that should give the pass phrase.
         directive: &'static str,
     },
-    /// A certificate and a key that do not belong together, or that cannot be used.
+    /// A certificate and a key that do not match or are unusable.
     #[error("cannot use the certificate '{}' with the key '{}'", certificate.display(), key.display())]
     Identity {
         /// The certificate's file.
         certificate: PathBuf,
         /// The key's file.
         key: PathBuf,
-        /// What is wrong.
+        /// The underlying error.
         source: rustls::Error,
     },
-    /// A directive that the others make necessary.
+    /// A required directive is missing.
     #[error("no {0} configured")]
     Missing(&'static str),
-    /// Nobody is trusted, and somebody must be.
+    /// No CA is configured, but one is needed to verify peers.
     #[error(
         "either tls-ca-cert-file or tls-ca-cert-dir must be given when tls-replication or tls-auth-clients is enabled"
     )]
     NoAuthority,
-    /// A file without what it is to hold.
+    /// A file lacks the expected content.
     #[error("'{}' holds no {what} that Duke can read", path.display())]
     Nothing {
         /// The file or folder.
         path: PathBuf,
-        /// What was looked for.
+        /// The expected content.
         what: &'static str,
     },
     /// A combination that no handshake could succeed with.
@@ -101,32 +101,32 @@ pub enum TlsError {
     Unreadable {
         /// The file or folder.
         path: PathBuf,
-        /// What the operating system said.
+        /// The I/O error.
         source: std::io::Error,
     },
-    /// A key that is encrypted in a way of which Duke knows nothing.
+    /// A key is encrypted with an unsupported scheme.
     #[error(
         "the private key '{path}' is encrypted in a way that Duke cannot read: convert it with \"openssl pkcs8 -topk8 \
          -v2 aes-256-cbc -in '{path}' -out '{path}.new'\", and name the new file", path = .0.display()
     )]
     UnknownEncryption(PathBuf),
-    /// A directive whose meaning Duke has no means for.
+    /// A directive that Duke does not implement.
     #[error("'{0}' is not supported; remove the line")]
     Unsupported(String),
-    /// None of the protocols can be spoken.
+    /// None of the configured protocol versions is supported.
     #[error("tls-protocols must name TLSv1.2 or TLSv1.3")]
     Versions,
-    /// A pass phrase that is not that of its key.
+    /// The pass phrase does not decrypt the key.
     #[error("the pass phrase in {directive} is not that of the private key '{}'", path.display())]
     WrongPhrase {
         /// The key's file.
         path: PathBuf,
-        /// Where the phrase stands.
+        /// The directive that gave the pass phrase.
         directive: &'static str,
     },
 }
 
-/// Both directions, as configured.
+/// The TLS configuration for both directions.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Tls {
     /// For clients that come to the TLS port, if there is one.
@@ -136,7 +136,7 @@ pub(crate) struct Tls {
 }
 
 impl Tls {
-    /// Reads everything the directives name; nothing if none of them turns TLS on.
+    /// Reads all files that the directives name. Returns an empty configuration if TLS is not enabled.
     fn read(source: &Source) -> Result<Self, TlsError> {
         let conf = &source.read()?;
         let calls = word(conf, "tls-replication") == Some("yes");
@@ -146,7 +146,7 @@ impl Tls {
         refuse_unsupported(conf)?;
         let user_field = UserField::read(word(conf, "tls-auth-clients-user"));
         if user_field.is_some() && matches!(source, Source::Own { .. }) {
-            // A closed group has no users of this kind.
+            // Managed mode has no certificate login.
             return Err(TlsError::Unsupported("tls-auth-clients-user".to_owned()));
         }
         let provider = Arc::new(ring::default_provider());
@@ -195,7 +195,7 @@ impl Tls {
         })
     }
 
-    /// Reads the files again, for connections that are yet to come. Nothing changes if one of them is wrong.
+    /// Reloads the files for future connections. Changes nothing if any of them is invalid.
     pub(crate) fn renew(&self, source: &Source) -> Result<(), TlsError> {
         let new = Self::read(source)?;
         if let (Some(acceptor), Some(new)) = (&self.acceptor, &new.acceptor) {
@@ -207,13 +207,13 @@ impl Tls {
         Ok(())
     }
 
-    /// A port for pages, which speaks TLS, too, if that of the clients does.
+    /// An HTTP port that also accepts TLS if the client port does.
     pub(crate) fn http_port(&self, listener: TcpListener) -> Port {
         let certificate = self.acceptor.clone();
         Port::new(listener, certificate.map(|it| Arc::new(it) as _))
     }
 
-    /// Whether anybody else may still shake hands with these.
+    /// Whether any listener or link can still use this configuration.
     fn is_in_use(&self) -> bool {
         let acceptor = self.acceptor.as_ref();
         let connector = self.connector.as_ref();
@@ -222,7 +222,7 @@ impl Tls {
     }
 }
 
-/// What all who have a copy use, until it is replaced for all.
+/// A value that can be replaced for all clones at once.
 #[derive(Clone)]
 struct Shared<T>(Arc<RwLock<T>>);
 
@@ -247,13 +247,13 @@ impl<T: Clone> Shared<T> {
     }
 }
 
-/// A directive's value; an empty one counts as none, as in stock.
+/// A directive's value. An empty one counts as unset, as in Redis Sentinel.
 fn word<'a>(conf: &'a ServerConf, name: &str) -> Option<&'a str> {
     let value = conf.tls.get(name)?;
     Some(value.as_str()).filter(|value| !value.is_empty())
 }
 
-/// To ignore these would be to accept what somebody wanted refused.
+/// Ignoring these directives would accept ciphers that the user meant to exclude.
 fn refuse_unsupported(conf: &ServerConf) -> Result<(), TlsError> {
     for name in ["tls-ciphers", "tls-ciphersuites"] {
         if word(conf, name).is_some() {
@@ -263,7 +263,7 @@ fn refuse_unsupported(conf: &ServerConf) -> Result<(), TlsError> {
     Ok(())
 }
 
-/// The versions spoken. Older ones may be named, and are not spoken.
+/// The enabled protocol versions. Versions before TLS 1.2 may be listed, but are ignored.
 fn versions(words: Option<&str>) -> Result<Vec<&'static SupportedProtocolVersion>, TlsError> {
     let known = [("tlsv1.2", &version::TLS12), ("tlsv1.3", &version::TLS13)];
     let named = |name: &str| {
@@ -284,7 +284,7 @@ fn versions(words: Option<&str>) -> Result<Vec<&'static SupportedProtocolVersion
     Ok(spoken)
 }
 
-/// Who we are, to others.
+/// Duke's certificate chain and private key.
 struct Identity {
     certificate: PathBuf,
     key_file: PathBuf,
@@ -293,7 +293,7 @@ struct Identity {
 }
 
 impl Identity {
-    /// The identity in two files; None if no certificate is configured.
+    /// Reads the certificate and key files. Returns `None` if neither is configured.
     fn read(
         conf: &ServerConf,
         [certificate, key, directive]: [&'static str; 3],
@@ -322,34 +322,34 @@ impl Identity {
     }
 }
 
-/// Why a client's handshake came to nothing.
+/// Why a client's handshake failed.
 #[derive(Debug, Error)]
 pub(crate) enum HandshakeError {
-    /// The client went away, or does not speak TLS as is asked of it.
+    /// The client disconnected, or did not meet the TLS requirements.
     #[error(transparent)]
     Failed(std::io::Error),
-    /// Others of the same client's were under way.
+    /// The handshake was evicted, because its address had the most in progress.
     #[error("too many handshakes of this client were under way")]
     Crowded,
-    /// It took too long.
+    /// The handshake timed out.
     #[error("the handshake took too long")]
     Late,
 }
 
 impl HandshakeError {
-    /// Whether the client only came to see that somebody listens, as load balancers do.
+    /// Whether the client only connected and disconnected, as a load balancer's health check does.
     pub(crate) fn is_nothing(&self) -> bool {
         let gone = [ErrorKind::UnexpectedEof, ErrorKind::ConnectionReset];
         matches!(self, Self::Failed(error) if gone.contains(&error.kind()))
     }
 }
 
-/// The way in: handshakes of clients.
+/// Performs the TLS handshakes of incoming connections.
 #[derive(Clone)]
 pub(crate) struct Acceptor {
     current: Shared<TlsAcceptor>,
     pending: Arc<Mutex<Connections>>,
-    /// Where a certificate names whom a client logs in as, if it does so by that.
+    /// The certificate field that names the client's user, if certificate login is enabled.
     user_field: Option<UserField>,
 }
 
@@ -396,16 +396,17 @@ impl Acceptor {
         })
     }
 
-    /// Shakes hands, and tells the users that the client's certificate names, if it logs in by that.
+    /// Performs the handshake. Also returns the users in the client's certificate, if certificate login is enabled.
     ///
     /// # Errors
-    /// When the client does not, or takes too long, or has too many others do so at once.
+    ///
+    /// The handshake fails, times out or is evicted.
     pub(crate) async fn handshake(
         &self,
         stream: TcpStream,
         address: SocketAddr,
     ) -> Result<(Stream, Vec<String>), HandshakeError> {
-        // Whoever has to make room loses this task. The work is done in the caller's, where its time is counted.
+        // Eviction aborts this placeholder task. The handshake runs in the caller's task, where its time is accounted.
         let ticket = tokio::spawn(std::future::pending::<()>());
         {
             let mut pending = self.pending.lock().unwrap_or_else(PoisonError::into_inner);
@@ -432,14 +433,14 @@ impl Acceptor {
     }
 }
 
-/// The ports for probes and monitoring show the certificate that clients are shown at that time.
+/// The probe and metrics ports present the client port's current certificate.
 impl ResolvesServerCert for Acceptor {
     fn resolve(&self, hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
         self.current.get().config().cert_resolver.resolve(hello)
     }
 }
 
-/// Ends a task when it is dropped.
+/// Aborts a task when it is dropped.
 struct EndsWith(AbortHandle);
 
 impl Drop for EndsWith {
@@ -448,7 +449,7 @@ impl Drop for EndsWith {
     }
 }
 
-/// The way out: handshakes with servers and other sentinels.
+/// Performs the TLS handshakes with servers and other sentinels.
 #[derive(Clone)]
 pub(crate) struct Connector(Shared<TlsConnector>);
 
@@ -475,7 +476,7 @@ impl Connector {
         Ok(Self(Shared::new(TlsConnector::from(Arc::new(config)))))
     }
 
-    /// Shakes hands with whoever listens at `address`; when to give up is the caller's business.
+    /// Performs the handshake with `address`. The caller must apply a timeout.
     pub(crate) async fn handshake(
         &self,
         stream: TcpStream,

@@ -1,12 +1,12 @@
-//! A file that holds a state twice, so that a new one is durable after a single flush.
+//! A file format that holds the state twice, so that a new state is durable after a single sync.
 //!
-//! Each half is whole blocks long, and has the state, the number of its write and a checksum. A new state overwrites one half
-//! and is flushed; no folder and no length changes. Then it is copied to the other half without a
-//! flush. That one takes the next state, so the half that is sure to be on disk is never touched.
+//! Each half is a whole number of blocks, and contains the state, a write counter and a checksum. A new state overwrites one half
+//! and is synced, without changing the directory or the file's length. It is then copied to the other half without a sync. The next
+//! state overwrites that copy first, so the only half that is known to be on disk is never at risk.
 //!
-//! The newest half that is whole counts. A torn write, of which nothing was promised yet, leaves the state before it; damage to
-//! one half leaves the same state in the other. Only damage to the flushed half together with a power cut, before the system has
-//! written the copy, brings a former state back unnoticed.
+//! Reading selects the newest intact half. A torn write, which was not acknowledged, leaves the previous state. Damage to one half
+//! leaves the same state in the other. An older state can return unnoticed only if the synced half is damaged and power fails
+//! before the kernel has written the copy.
 
 use std::fs::OpenOptions;
 use std::io;
@@ -15,27 +15,27 @@ use std::path::Path;
 
 use super::{checksum, rewrite::replace};
 
-/// A torn write spoils nothing outside of its blocks of this size.
+/// A torn write damages nothing outside the blocks of this size that it touches.
 const BLOCK: usize = 4096;
-/// What the last two lines of a half begin with.
+/// The prefixes of the last two lines of a half.
 const NUMBER: &str = "# write ";
 const SEAL: &str = "# seal ";
 /// The length of the last line.
 const SEAL_BYTES: usize = SEAL.len() + 9;
-/// Room for both of them.
+/// The space reserved for both lines.
 const TRAILER_BYTES: usize = 64;
 
-/// The file as this process has written it last.
+/// The file's layout after this process's last write.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Mirror {
     /// The length of each half, in bytes.
     half: usize,
-    /// How often it was overwritten.
+    /// How many times the file has been overwritten.
     writes: u64,
 }
 
 impl Mirror {
-    /// Returns when `text` is on disk. A file that is not `known`, or does not take it, is replaced by a new one.
+    /// Returns when `text` is on disk. The file is replaced if its layout is not `known`, or if overwriting it fails.
     pub(super) fn write(known: Option<Self>, path: &Path, text: &str) -> io::Result<Self> {
         if let Some(next) = known.and_then(|known| known.overwrite(path, text, true)) {
             return Ok(next);
@@ -67,7 +67,7 @@ impl Mirror {
         file.write_all_at(sealed.as_bytes(), half - first)
     }
 
-    /// One half with this text.
+    /// Formats one half: the text, the write counter, padding and the checksum.
     fn seal(self, text: &str) -> String {
         let lines = format!("{text}\n{NUMBER}{}", self.writes);
         let padding = " ".repeat(self.half - lines.len() - 1 - SEAL_BYTES);
@@ -77,7 +77,7 @@ impl Mirror {
     }
 }
 
-/// The state that counts in a file, or what is wrong with that.
+/// The newest intact state in a file, or the kind of damage.
 pub(super) fn read(bytes: &[u8]) -> Result<String, &'static str> {
     // The first release wrote one sealed copy without a write number. With a number it is half of a truncated file.
     if let Some(text) = sealed_body(bytes).filter(|_| unseal(bytes).is_none()) {
@@ -91,13 +91,13 @@ pub(super) fn read(bytes: &[u8]) -> Result<String, &'static str> {
     Ok(text.to_owned())
 }
 
-/// The number and the text of a half, if it is whole.
+/// The write counter and the text of a half, if it is intact.
 fn unseal(half: &[u8]) -> Option<(u64, &str)> {
     let (text, number) = sealed_body(half)?.trim_end().rsplit_once('\n')?;
     Some((number.strip_prefix(NUMBER)?.parse().ok()?, text))
 }
 
-/// Everything before the last line, if that holds its checksum.
+/// Everything before the last line, if that line holds its checksum.
 fn sealed_body(bytes: &[u8]) -> Option<&str> {
     let (body, seal) = bytes.split_last_chunk::<SEAL_BYTES>()?;
     let is_whole = seal == seal_of(body).as_bytes();

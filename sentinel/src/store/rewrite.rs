@@ -1,10 +1,13 @@
-//! Replacing the text of a file that people write, too, so that a crash leaves the old text or the new one.
+//! Rewrites a file that users also edit, so that a crash leaves either the old or the new text.
 //!
-//! As a rule a second file takes its place, with the owner, group and mode of the first. Where that cannot work (the
-//! file is mounted alone, its folder may not be written, it belongs to somebody else) it is written in place: first a
-//! copy of the new text goes behind the old one, as comments; when that is on disk the old text is overwritten, and then
-//! the copy is cut off. Whoever reads the file after a crash goes by the copy if it is whole, and else by what stands
-//! before it, which was not touched yet.
+//! Normally a temporary file with the same owner, group and mode is renamed over it. That fails if the file is a mount point, its
+//! directory is not writable, or it belongs to another user. The file is then rewritten in place:
+//!
+//! 1. Append a copy of the new text as comments, with a checksum, and sync it.
+//! 2. Overwrite the old text, and sync it.
+//! 3. Truncate the file to remove the copy.
+//!
+//! After a crash, `recover` uses the copy if it is intact. Otherwise it uses the text before the copy, which is still unchanged.
 
 use std::fs::{self, File, OpenOptions, Permissions};
 use std::io::{self, Seek as _, SeekFrom, Write as _};
@@ -18,27 +21,27 @@ use super::{checksum, folder};
 /// The line above a copy.
 const HEAD: &[u8] =
     b"# Duke is writing this file. If these lines stay, it was interrupted: they count, not those above.";
-/// What every line of a copy begins with, and the line with its checksum.
+/// The prefixes of a copy's lines, and of its checksum line.
 const LINE: &[u8] = b"#> ";
 const SUM: &[u8] = b"#= ";
-/// Only the owner sees a file that has not got its mode yet: there may be passwords in it.
+/// The temporary file's mode until it gets the original's, because it may contain passwords.
 const PRIVATE: u32 = 0o600;
-/// How many replaced files are kept open: as many as a failover leaves.
+/// How many replaced files are kept open, which covers the writes of one failover.
 const REPLACED_MAX: usize = 4;
 
-/// A file whose text is replaced again and again.
+/// A file that is rewritten repeatedly.
 #[derive(Debug)]
 pub(crate) struct Rewriter {
     path: PathBuf,
-    /// No second file can take its place, as was found out.
+    /// Whether replacing the file has failed, so that it is rewritten in place.
     in_place: bool,
-    /// Files that had the name before. Their blocks are freed when they are closed, which can take as long as a flush.
+    /// Replaced files that are still open. Closing them frees their blocks, which can take as long as a sync.
     replaced: Vec<File>,
 }
 
 impl Rewriter {
     pub(crate) fn new(path: &Path) -> Self {
-        // A link stays one: what it leads to is replaced.
+        // Resolve symbolic links, so that the target is replaced and the link stays.
         let path = fs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
         Self {
             path,
@@ -69,26 +72,26 @@ impl Rewriter {
             self.replaced.extend(File::open(&self.path));
         }
         replace(&self.path, bytes).or_else(|_| {
-            // They take room and descriptors, and some file systems replace no file that is open.
+            // The open files use disk space and descriptors, and some file systems cannot replace an open file.
             self.replaced.clear();
             replace(&self.path, bytes)
         })
     }
 
-    /// The files that were replaced, to be closed when nobody waits for the disk.
+    /// The replaced files, to be closed when no write is waiting for the disk.
     pub(super) fn take_replaced(&mut self) -> Vec<File> {
         std::mem::take(&mut self.replaced)
     }
 }
 
-/// Has a second file take the place of the one at `path`.
+/// Atomically and durably replaces the file at `path`.
 pub(super) fn replace(path: &Path, bytes: &[u8]) -> io::Result<()> {
-    // First of all: without it nothing would be sure to stay.
+    // Open the directory first, because the rename is not durable unless it can be synced.
     let folder = File::open(folder(path))?;
     let mut beside = path.as_os_str().to_owned();
     beside.push(".tmp");
     let beside = PathBuf::from(beside);
-    // One that a crash left behind, with whatever mode.
+    // Remove a temporary file that a crash left behind, which may have any mode.
     drop(fs::remove_file(&beside));
     let replaced = take_place(path, &beside, bytes);
     if replaced.is_err() {
@@ -113,7 +116,7 @@ fn take_place(path: &Path, beside: &Path, bytes: &[u8]) -> io::Result<()> {
     if let Some(old) = old {
         let own = file.metadata()?;
         if (own.uid(), own.gid()) != (old.uid(), old.gid()) {
-            // Nobody else can give a file away, and some are ended for trying (Debian's unit for redis-sentinel).
+            // Only root can change a file's owner, and Debian's unit for redis-sentinel kills a process that tries.
             if !rustix::process::geteuid().is_root() {
                 return Err(io::ErrorKind::PermissionDenied.into());
             }
@@ -135,7 +138,7 @@ fn write_in_place(path: &Path, bytes: &[u8]) -> io::Result<()> {
         .write_all(&copy_behind(old, bytes))
         .and_then(|()| file.sync_all());
     if let Err(error) = copied {
-        // As it was, if that much can be done.
+        // Try to restore the original length.
         drop(file.set_len(old));
         return Err(error);
     }
@@ -146,7 +149,7 @@ fn write_in_place(path: &Path, bytes: &[u8]) -> io::Result<()> {
     file.sync_all()
 }
 
-/// What goes behind a text of `old` bytes before it is overwritten: so far behind that the new one ends before it.
+/// The copy to append to a file of `old` bytes. It is padded so that the new text ends before the copy begins.
 fn copy_behind(old: u64, bytes: &[u8]) -> Vec<u8> {
     let old = usize::try_from(old).unwrap_or(usize::MAX);
     let room = bytes.len().saturating_sub(old).saturating_add(1);
@@ -163,7 +166,7 @@ fn copy_behind(old: u64, bytes: &[u8]) -> Vec<u8> {
     copy
 }
 
-/// The text that counts in a file, whenever its writer was interrupted.
+/// The valid text of a file, at whichever point its rewrite was interrupted.
 pub(crate) fn recover(bytes: Vec<u8>) -> Vec<u8> {
     let mut copy: Option<Vec<&[u8]>> = None;
     let mut whole = None;
@@ -186,7 +189,7 @@ pub(crate) fn recover(bytes: Vec<u8>) -> Vec<u8> {
     if let Some(text) = whole {
         return text;
     }
-    // A file may have got longer before what was written there arrived.
+    // After a crash, a file can have its new length but zeros in place of the appended data.
     let hole = bytes.iter().position(|byte| *byte == 0);
     let Some(end) = untouched.into_iter().chain(hole).min() else {
         return bytes;

@@ -1,4 +1,4 @@
-//! A listening socket in the file system.
+//! Opens the Unix socket, with the configured permissions and group.
 
 use std::fs::{self, Permissions};
 use std::io;
@@ -9,10 +9,10 @@ use duke_core::sentinel_conf::LocalConf;
 use thiserror::Error;
 use tokio::net::UnixListener;
 
-/// What groups there are.
+/// The system's group database.
 const GROUPS: &str = "/etc/group";
 
-/// A socket in the file system that cannot be listened on.
+/// The Unix socket could not be created.
 #[derive(Debug, Error)]
 #[error("could not create the Unix socket '{}'", path.display())]
 pub struct LocalError {
@@ -20,11 +20,11 @@ pub struct LocalError {
     source: io::Error,
 }
 
-/// Listens on a socket in the file system; one that an earlier process left behind is replaced.
+/// Listens on a Unix socket, and replaces one that an earlier process left behind.
 ///
 /// # Errors
 ///
-/// A path that cannot be used or is something else's, or a group that there is not.
+/// The path is unusable or holds another kind of file, or the group does not exist.
 pub(crate) fn listen_locally(conf: &LocalConf) -> Result<UnixListener, LocalError> {
     let path = PathBuf::from(&conf.path);
     let opened = || {
@@ -42,7 +42,7 @@ pub(crate) fn listen_locally(conf: &LocalConf) -> Result<UnixListener, LocalErro
     opened().map_err(|source| LocalError { path, source })
 }
 
-/// Removes a socket. Stock removes whatever is there.
+/// Removes a stale socket. Unlike Redis Sentinel, it refuses to remove any other kind of file.
 fn make_room(path: &Path) -> io::Result<()> {
     match fs::symlink_metadata(path) {
         Ok(found) if found.file_type().is_socket() => fs::remove_file(path),
@@ -55,7 +55,7 @@ fn make_room(path: &Path) -> io::Result<()> {
     }
 }
 
-/// The number of a group, which may be given as such.
+/// The ID of a group that is given by name or by number.
 fn group_id(group: &str) -> io::Result<u32> {
     if let Ok(number) = group.parse() {
         return Ok(number);

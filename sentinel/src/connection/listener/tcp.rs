@@ -1,4 +1,4 @@
-//! Listening sockets: opened before anything is written, on every address asked for.
+//! Opens the TCP listeners on the configured addresses, or on all IPv4 and IPv6 addresses.
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -9,10 +9,10 @@ use thiserror::Error;
 use tokio::net::TcpListener;
 use tracing::warn;
 
-/// Connections the kernel keeps until they are accepted; it lowers this to its own limit.
+/// The listen backlog. The kernel caps it at its own limit.
 const BACKLOG: i32 = 1024;
 
-/// An address that cannot be listened on.
+/// A TCP listener could not be opened.
 #[derive(Debug, Error)]
 #[error("could not create server TCP listening socket {address}")]
 pub struct ListenError {
@@ -21,7 +21,7 @@ pub struct ListenError {
 }
 
 impl ListenError {
-    /// Redis: a kind of addresses that this host does not have at all is no reason to end, nor an `optional` one that is not its own.
+    /// Whether to skip this address, as Redis does: the host lacks its address family, or lacks an `optional` address.
     pub(crate) fn is_passed_over(&self, optional: bool) -> bool {
         let errno = Errno::from_io_error(&self.source);
         matches!(errno, Some(Errno::AFNOSUPPORT | Errno::PROTONOSUPPORT))
@@ -29,12 +29,12 @@ impl ListenError {
     }
 }
 
-/// Listens on `port` of every address in `addresses`, or of all there are if none is given.
+/// Listens on `port` at each of `addresses`, or at all addresses if the list is empty.
 ///
 /// # Errors
 ///
-/// An address that is taken or not ours. Only when none was asked for may IPv6 be missing, since
-/// many hosts have none.
+/// An address is in use or does not belong to this host. With an empty list, missing IPv6 support is only a warning, because many
+/// hosts have none.
 pub(crate) fn listen(addresses: &[IpAddr], port: u16) -> Result<Vec<TcpListener>, ListenError> {
     if !addresses.is_empty() {
         return addresses
@@ -43,7 +43,7 @@ pub(crate) fn listen(addresses: &[IpAddr], port: u16) -> Result<Vec<TcpListener>
             .collect();
     }
     let mut listeners = vec![open(SocketAddr::new(Ipv4Addr::UNSPECIFIED.into(), port))?];
-    // Port 0 means any; both families are to have the same one.
+    // Port 0 selects any free port, and both address families must use the same one.
     let port = listeners
         .first()
         .and_then(|listener| listener.local_addr().ok());

@@ -1,6 +1,4 @@
-//! Certificates in PEM files.
-//!
-//! Decides nothing: what is missing or cannot be read ends the start with the file's name.
+//! Reads certificate chains and trusted CAs from PEM files. Every error names the file.
 
 use std::fs;
 use std::path::Path;
@@ -19,7 +17,7 @@ pub(super) fn text(path: &Path) -> Result<Vec<u8>, TlsError> {
     })
 }
 
-/// All certificates in a file, at least one: the own one first, then those that lead to an authority.
+/// All certificates in a file, of which there must be at least one. A chain has the leaf certificate first.
 pub(super) fn chain(path: impl AsRef<Path>) -> Result<Vec<CertificateDer<'static>>, TlsError> {
     let path = path.as_ref();
     let nothing = || TlsError::Nothing {
@@ -33,7 +31,7 @@ pub(super) fn chain(path: impl AsRef<Path>) -> Result<Vec<CertificateDer<'static
         .ok_or_else(nothing)
 }
 
-/// Whom to trust: the certificates of a file, of a folder, or of both.
+/// The trusted CAs from a file, a directory or both.
 pub(super) fn authorities(
     file: Option<&str>,
     folder: Option<&str>,
@@ -74,7 +72,7 @@ fn add(trusted: &mut RootCertStore, path: &Path) -> Result<(), TlsError> {
     Ok(())
 }
 
-/// Files by other names are not looked at by the libraries for which such folders are made.
+/// Whether a name has the form `HASH.N`. OpenSSL ignores other files in a CA directory.
 fn is_hash(name: &str) -> bool {
     name.split_once('.').is_some_and(|(hash, number)| {
         hash.len() == 8

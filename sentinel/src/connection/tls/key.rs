@@ -1,7 +1,7 @@
-//! Private keys in PEM files, plain or encrypted with a pass phrase.
+//! Reads private keys from PEM files, unencrypted or encrypted with a pass phrase.
 //!
-//! Decides which encryption can be undone: that of PKCS #8 version 2, which OpenSSL has written since 1.1. Older forms
-//! are refused with the command that converts them. A pass phrase stands in no error.
+//! Only PKCS #8 with PBES2 can be decrypted, which OpenSSL has written since 1.1. The error for an older scheme gives the command
+//! that converts the key. No error contains the pass phrase.
 
 use std::path::Path;
 
@@ -14,14 +14,14 @@ use super::{TlsError, files};
 /// The PEM label of an encrypted PKCS #8 key.
 const ENCRYPTED: &str = "ENCRYPTED PRIVATE KEY";
 
-/// The pass phrase of a key, and the directive that says it.
+/// The pass phrase of a key, and the directive that sets it.
 #[derive(Clone, Copy)]
 pub(super) struct Phrase<'a> {
     pub(super) directive: &'static str,
     pub(super) value: Option<&'a str>,
 }
 
-/// The first private key in a file. A pass phrase is not looked at if the key is plain, as in stock.
+/// The first private key in a file. As in Redis Sentinel, the pass phrase is ignored if the key is unencrypted.
 pub(super) fn read(path: &Path, phrase: Phrase<'_>) -> Result<PrivateKeyDer<'static>, TlsError> {
     let text = files::text(path)?;
     let nothing = || TlsError::Nothing {
@@ -55,7 +55,7 @@ pub(super) fn read(path: &Path, phrase: Phrase<'_>) -> Result<PrivateKeyDer<'sta
         {
             return unknown();
         }
-        // A wrong phrase gives noise, which now and then is padded as it should be, and still is no key.
+        // A wrong phrase yields random bytes. These can have valid padding by chance, and then fail to parse as a key.
         TlsError::WrongPhrase {
             path: path.to_owned(),
             directive,
@@ -67,11 +67,11 @@ pub(super) fn read(path: &Path, phrase: Phrase<'_>) -> Result<PrivateKeyDer<'sta
 /// How the first private key of a file is encrypted.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum Encryption {
-    /// Not at all, or there is no key.
+    /// The key is unencrypted, or the file has none.
     None,
-    /// As PKCS #8 says it, in a section of its own name.
+    /// PKCS #8, which has its own PEM label.
     Pkcs8,
-    /// As OpenSSL did before, which a header below the section's name tells.
+    /// OpenSSL's traditional format, marked by a `Proc-Type` header.
     Traditional,
 }
 

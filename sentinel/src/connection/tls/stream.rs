@@ -1,7 +1,6 @@
-//! One connection, plain or not.
+//! A common stream type for plaintext TCP, TLS and Unix socket connections.
 //!
-//! Decides nothing. While it waits it holds no buffer of ours: ten thousand idle clients should cost
-//! sockets, not memory.
+//! A pending read holds no buffer in this module, so that ten thousand idle clients need little memory.
 
 use std::future::poll_fn;
 use std::io;
@@ -20,10 +19,10 @@ use tracing::debug;
 
 /// The most bytes that are read at once.
 pub(crate) const READ_BYTES: usize = 16 * 1024;
-/// How long the farewell of TLS may take.
+/// The timeout for sending TLS `close_notify`.
 const FAREWELL_PATIENCE: Duration = Duration::from_secs(1);
 
-/// A connection that stands.
+/// An established connection.
 #[derive(Debug)]
 pub(crate) enum Stream {
     Plain(Arc<TcpStream>),
@@ -32,7 +31,7 @@ pub(crate) enum Stream {
 }
 
 impl Stream {
-    /// The socket below, if it is one of TCP.
+    /// The underlying TCP socket, if there is one.
     pub(crate) fn socket(&self) -> Option<&TcpStream> {
         match self {
             Self::Plain(stream) => Some(stream),
@@ -41,12 +40,12 @@ impl Stream {
         }
     }
 
-    /// Whether nobody on the way can read it.
+    /// Whether the connection uses TLS.
     pub(crate) fn is_secured(&self) -> bool {
         matches!(self, Self::Tls(_))
     }
 
-    /// The socket, if bytes may be written to it as they are.
+    /// The socket of a plaintext TCP connection, for direct writes.
     pub(crate) fn plain(&self) -> Option<Arc<TcpStream>> {
         match self {
             Self::Plain(socket) => Some(Arc::clone(socket)),
@@ -54,7 +53,7 @@ impl Stream {
         }
     }
 
-    /// Waits for bytes and appends them, `most` at most; their number, 0 at the end. May be given up at any time.
+    /// Waits for input and appends at most `most` bytes. Returns their number, which is 0 at the end of the stream. Cancel-safe.
     pub(crate) async fn read(&mut self, buffer: &mut BytesMut, most: usize) -> io::Result<usize> {
         match self {
             Self::Plain(socket) => loop {
@@ -69,7 +68,7 @@ impl Stream {
         }
     }
 
-    /// Writes everything, and leaves nothing in buffers of ours.
+    /// Writes and flushes the whole chunk.
     pub(crate) async fn write(&mut self, chunk: &[u8]) -> io::Result<()> {
         match self {
             Self::Plain(socket) => {
@@ -91,7 +90,7 @@ impl Stream {
         }
     }
 
-    /// Tells the other side that nothing follows. A plain socket says so by being closed.
+    /// Sends TLS `close_notify`. A plaintext socket only needs to be closed.
     pub(crate) async fn farewell(&mut self) {
         if let Self::Tls(stream) = self {
             let told = timeout(FAREWELL_PATIENCE, stream.shutdown()).await;
@@ -100,7 +99,7 @@ impl Stream {
     }
 }
 
-/// Waits for bytes, by way of the stack as below.
+/// Waits for input, and reads it through a buffer on the stack, like `take`.
 async fn read(
     stream: &mut (impl AsyncRead + Unpin),
     buffer: &mut BytesMut,
@@ -116,10 +115,11 @@ async fn read(
     .await
 }
 
-/// Reads what there is just now. It goes by way of the stack, so that the buffer is as large as what came,
-/// which is mostly little: what is kept of an answer keeps the memory it was read into, and allocating for
-/// the largest that might come costs more than copying. What was less than there is room for was all:
-/// the socket is not asked again before more comes.
+/// Reads the available input without waiting.
+///
+/// Input goes through a buffer on the stack, so that `buffer` grows only by what arrived, which is usually little. A retained part
+/// of a reply keeps its whole allocation alive, and allocating for the maximum costs more than copying. A short read means that the
+/// socket is drained, so it clears the readiness flag and saves a system call.
 fn take(socket: &TcpStream, buffer: &mut BytesMut, most: usize) -> io::Result<usize> {
     let mut scratch = [MaybeUninit::uninit(); READ_BYTES];
     let mut taken = ReadBuf::uninit(scratch.split_at_mut(most.min(READ_BYTES)).0);

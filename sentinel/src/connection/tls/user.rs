@@ -1,6 +1,4 @@
-//! The users that a client's certificate names, who log in by it.
-//!
-//! Decides where in the certificate a name stands; who may log in is the engine's business.
+//! Extracts user names from a client's certificate, for `tls-auth-clients-user`. The engine decides whether a user may log in.
 
 use rustls::pki_types::CertificateDer;
 use x509_cert::Certificate;
@@ -9,17 +7,17 @@ use x509_cert::der::oid::db::rfc4519::CN;
 use x509_cert::ext::pkix::SubjectAltName;
 use x509_cert::ext::pkix::name::GeneralName;
 
-/// Where the names stand: what `tls-auth-clients-user` says.
+/// The certificate field that `tls-auth-clients-user` selects.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum UserField {
     /// The subject's first common name.
     CommonName,
-    /// Every URI among the subject's other names.
+    /// Every URI among the subject alternative names.
     Uri,
 }
 
 impl UserField {
-    /// None if nobody logs in by a certificate.
+    /// Returns `None` if certificate login is off.
     pub(super) fn read(word: Option<&str>) -> Option<Self> {
         match word {
             Some("cn") => Some(Self::CommonName),
@@ -28,7 +26,7 @@ impl UserField {
         }
     }
 
-    /// The names in a certificate that was found to be valid, in order. What is no UTF-8 is no user's name.
+    /// The names in a verified certificate, in order. Names that are not UTF-8 are skipped.
     pub(super) fn users(self, certificate: &CertificateDer<'_>) -> Vec<String> {
         let Ok(certificate) = Certificate::from_der(certificate) else {
             return Vec::new();

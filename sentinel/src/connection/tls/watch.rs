@@ -1,8 +1,7 @@
-//! Certificates that change while Duke runs: which files they are in, and when these are read again.
+//! Reloads certificates when their files change.
 //!
-//! Mounted Secrets are swapped as a whole by a symbolic link, and people copy files one by one. So a change is seen by
-//! what the files look like, and one that gives no usable certificate is tried again until it does. Connections that
-//! stand are not touched.
+//! The kubelet replaces a mounted Secret atomically through a symbolic link, but users may copy files one at a time. The watcher
+//! therefore polls the files' metadata, and retries an unusable change until it succeeds. Established connections are unaffected.
 
 use std::fs;
 use std::os::unix::fs::MetadataExt as _;
@@ -19,9 +18,9 @@ use tracing::{info, warn};
 
 use super::{Tls, TlsError, files, word};
 
-/// From one look at the files to the next.
+/// The interval between checks of the files.
 const PERIOD: Duration = Duration::from_secs(2);
-/// How the file of names ends that stands beside a closed group's file of directives.
+/// The extension of the file of accepted certificate names, next to the file of TLS directives in managed mode.
 const NAMES: &str = "names";
 /// The directives that name files.
 const FILES: [&str; 6] = [
@@ -33,26 +32,26 @@ const FILES: [&str; 6] = [
     "tls-key-file",
 ];
 
-/// Where the directives about TLS stand.
+/// Where the TLS directives come from.
 #[derive(Clone, Debug)]
 pub(crate) enum Source {
-    /// In a sentinel.conf, which is read once. What has run out is refused, as in stock.
+    /// A sentinel.conf, which is read once. Expired certificates are rejected, as in Redis Sentinel.
     Conf(Box<ServerConf>),
-    /// In a closed group's file of their own, which is read again like the files it names.
+    /// A separate file in managed mode, which is reloaded like the files that it names.
     ///
-    /// A certificate of the group's authority that has run out is still taken from servers and other Dukes: the
-    /// operator warns long before, and a group without a working failover would be no safer. Where clients are asked
-    /// for certificates it has none all the same: the servers refuse an expired one of ours.
+    /// Expired certificates from the group's CA are still accepted from servers and other Dukes. The operator warns long before
+    /// expiry, and a group without failover would be no safer. If the servers require client certificates, failover stops anyway,
+    /// because they reject Duke's expired one.
     Own {
         /// The file.
         file: PathBuf,
-        /// The port on which TLS is spoken.
+        /// The port that accepts TLS.
         port: u16,
     },
 }
 
 impl Source {
-    /// The directives as they stand now.
+    /// Reads the current directives.
     pub(super) fn read(&self) -> Result<ServerConf, TlsError> {
         match self {
             Self::Conf(conf) => Ok((**conf).clone()),
@@ -63,7 +62,7 @@ impl Source {
                     source,
                 });
                 let mut tls = read?;
-                // When connections are made with TLS the group says, and nobody else.
+                // Always build the connector. The engine decides when the group's links use it.
                 tls.insert("tls-replication".to_owned(), "yes".to_owned());
                 Ok(ServerConf {
                     tls_port: *port,
@@ -74,9 +73,9 @@ impl Source {
         }
     }
 
-    /// The names of which the certificate of a server or another Duke has to hold one; any will do without the file.
+    /// The names of which a server's or Duke's certificate must contain one. Without the file, any name is accepted.
     ///
-    /// A closed group's stand beside its directives, one a line, where Dukes that know nothing of them are not troubled.
+    /// The names are in a separate file, one per line, so that older Dukes can still read the directives.
     pub(super) fn names(&self) -> Result<Option<Vec<ServerName<'static>>>, TlsError> {
         let Self::Own { file, .. } = self else {
             return Ok(None);
@@ -97,12 +96,12 @@ impl Source {
         names.map(Some).ok_or_else(nothing)
     }
 
-    /// Whether a server's certificate may have run out.
+    /// Whether a server's certificate is accepted after it has expired.
     pub(super) fn forgives_age(&self) -> bool {
         matches!(self, Self::Own { .. })
     }
 
-    /// What all files look like now.
+    /// Collects the current metadata of all files.
     fn look(&self) -> Look {
         let own = match self {
             Self::Conf(_) => Vec::new(),
@@ -110,7 +109,7 @@ impl Source {
                 vec![Stamp::of(file), Stamp::of(&file.with_extension(NAMES))]
             }
         };
-        // One that cannot be read has just been noted as such.
+        // The stamp above already covers an unreadable file of directives.
         let conf = self.read().unwrap_or_default();
         let named = FILES.iter().filter_map(|name| word(&conf, name));
         let named = named.map(|path| Stamp::of(Path::new(path)));
@@ -123,17 +122,17 @@ impl Source {
     }
 }
 
-/// What files look like, and what the engine is told of them.
+/// The files' metadata, and the settings that are reported to the engine.
 #[derive(Debug, Eq, PartialEq)]
 struct Look {
     stamps: Vec<Option<Stamp>>,
     /// The path of Duke's own certificate.
     certificate: String,
-    /// Whether clients are asked for theirs, in the directive's words.
+    /// The value of `tls-auth-clients`.
     asks_clients: String,
 }
 
-/// What changes when a file does, or when another one takes its place.
+/// The metadata that changes when a file is modified or replaced.
 #[derive(Debug, Eq, PartialEq)]
 struct Stamp {
     inode: u64,
@@ -142,7 +141,7 @@ struct Stamp {
 }
 
 impl Stamp {
-    /// Nothing for a file that is not there.
+    /// Returns `None` if the file does not exist.
     fn of(path: &Path) -> Option<Self> {
         let found = fs::metadata(path).ok()?;
         Some(Self {
@@ -162,13 +161,13 @@ pub(crate) struct Watch {
 }
 
 impl Watch {
-    /// Reads everything for the first time.
+    /// Loads the configuration for the first time.
     ///
     /// # Errors
     ///
-    /// What cannot be read or used.
+    /// A file is unreadable or invalid.
     pub(crate) fn start(source: Source) -> Result<(Tls, Self), TlsError> {
-        // First, so that a change meanwhile is seen at the next look.
+        // Take the metadata first, so that the next check notices a change during loading.
         let seen = source.look();
         let tls = Tls::read(&source)?;
         let watch = Self {
@@ -179,8 +178,8 @@ impl Watch {
         Ok((tls, watch))
     }
 
-    /// Looks again and again for as long as anybody uses the certificates. What is wrong with changed files is told
-    /// once, and changes nothing. What was read is told to `news`.
+    /// Polls the files while the configuration is in use, and reports each successful load to `news`. Invalid files change nothing,
+    /// and each error is logged once.
     pub(crate) async fn run(mut self, news: mpsc::UnboundedSender<ErrandInput>) {
         let mut trouble = String::new();
         self.tell(&news);
@@ -194,10 +193,10 @@ impl Watch {
             if look == self.seen {
                 continue;
             }
-            // A pass phrase may be made to cost much time, which nobody else is to wait for.
+            // Deriving a key from a pass phrase can be slow, and must not block the event loop.
             let (tls, source) = (self.tls.clone(), self.source.clone());
             let Ok(renewed) = spawn_blocking(move || tls.renew(&source)).await else {
-                // The process ends.
+                // The process is shutting down.
                 return;
             };
             match renewed {
@@ -221,7 +220,7 @@ impl Watch {
     fn tell(&self, news: &mpsc::UnboundedSender<ErrandInput>) {
         let path = self.seen.certificate.clone();
         let asks = self.seen.asks_clients.clone();
-        // Nobody is left to be told when the process ends.
+        // This fails only while the process is shutting down.
         drop(news.send(ErrandInput::CertificatesRead { path, asks }));
     }
 }
