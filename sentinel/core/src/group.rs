@@ -1,7 +1,16 @@
-//! One replicated group: a master, its replicas, and the Dukes that watch them.
+//! The failover rules for one replicated group: a master, its replicas, and the Dukes that monitor them.
 //!
-//! Each part owns its fields and offers verbs; nobody else writes them. None sends anything or knows how a
-//! group's members are found: closed groups are told theirs, open ones discover them, and both decide here.
+//! Managed mode, where an operator supplies the membership, and standalone mode, where Dukes discover it, both take
+//! their decisions here. These modules send nothing and do not know how members are found. The caller passes in what it
+//! has observed, and carries out the result.
+//!
+//! A failover uses them in this order:
+//!
+//! 1. [`evidence`], [`latency`] and [`veto`] decide whether the master is down.
+//! 2. [`leadership`] and [`ballot`] elect one Duke to lead the failover.
+//! 3. [`choice`] selects the server to promote, from the replication IDs and offsets in [`history`].
+//! 4. [`master_change`] promotes it. It also runs switchovers.
+//! 5. [`repointing`] repoints the other servers, once [`master_agreement`] shows that a majority names the new master.
 
 pub(crate) mod ballot;
 pub(crate) mod choice;

@@ -1,7 +1,11 @@
-//! The record of this Duke's elections: when its turn is, how long it waits, and whether it is elected.
+//! Schedules this Duke's candidacies and counts its votes.
 //!
-//! A vote is given once per epoch, and durable before it is said. A candidate's own vote counts once it is durable, and
-//! nobody leads without it.
+//! Dukes that detect the same failure stand one after another in the order of their IDs, so that the first usually wins
+//! without a split vote. A Duke that has voted for another waits before it stands itself. Timeouts double after failed
+//! elections, so that a group with slow disks still elects a leader.
+//!
+//! A candidate wins only once its vote for itself is durable, however many other votes it has. Otherwise a crash could
+//! make it forget that vote and vote again in the same epoch.
 
 pub(crate) mod epoch;
 
@@ -10,51 +14,51 @@ use std::time::Duration;
 use super::evidence::Opinion;
 use crate::{link::Lapse, time::Time};
 
-/// How much later than planned a candidate or leader may go on. One that was not scheduled for longer cannot know
-/// whether the others have elected another leader meanwhile.
+/// How far a candidate or leader may overrun a deadline and still continue. After a longer stall of its process, the
+/// other Dukes may have elected another leader.
 pub(crate) const LAPSE: Duration = Duration::from_millis(100);
-/// Dukes that see the same death begin one after the other, so that one of them usually wins.
+/// The delay per rank. Dukes that detect the same failure stand one after another, so that one usually wins.
 const RANK_DELAY: Duration = Duration::from_millis(15);
-/// Stock's word for it that there is nobody to promote.
+/// Redis Sentinel's event for a failover that finds no server to promote.
 pub(crate) const NOBODY_FIT: &str = "-failover-abort-no-good-slave";
-/// How often a patience doubles: a group whose disks take eight seconds for a vote still elects.
+/// How often a timeout doubles at most. A group whose disks take eight seconds to store a vote can still elect.
 const DOUBLINGS_MAX: u32 = 4;
-/// Between two looks for somebody to promote, or for a majority.
+/// The pause before checking again for a server to promote, or for a reachable majority.
 const OBSTACLE_PAUSE: Duration = Duration::from_millis(100);
-/// How much chance adds at the most to the pause behind the first election that was lost, in milliseconds.
+/// The maximum random delay that each lost election adds to the next attempt, in milliseconds.
 const RETRY_MS: u64 = 200;
 
-/// What came of an election so far.
+/// The result of an election so far.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Outcome {
-    /// Votes are still waited for.
+    /// Votes are still outstanding.
     Open,
     Elected,
     Lost,
 }
 
-/// Whoever elects the leader of a succession: this Duke, and what the others said.
+/// The Dukes that elect a leader: this one, and the others with their latest replies.
 #[derive(Debug)]
 pub(crate) struct Electorate<'a> {
-    /// This Duke's name.
+    /// This Duke's ID.
     pub(crate) id: &'a str,
-    /// So many votes make a leader.
+    /// The number of votes needed to win.
     pub(crate) needed: usize,
     pub(crate) others: Vec<Voter<'a>>,
 }
 
-/// Another Duke, as an election sees it.
+/// Another Duke's part in an election.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Voter<'a> {
     pub(crate) id: &'a str,
     pub(crate) opinion: &'a Opinion,
-    /// Whether it can be reached.
+    /// Whether it is reachable.
     pub(crate) is_reached: bool,
 }
 
 impl Electorate<'_> {
-    /// How many others begin before this Duke, now that the master is down since then. Nobody waits for one that said it
-    /// finds the master well: it will not stand.
+    /// How many Dukes stand before this one, for a master that has been down since `master_down`. A Duke that has since
+    /// reported the master healthy will not stand, and is not counted.
     pub(crate) fn rank(&self, master_down: Option<Time>) -> u32 {
         let others = self.others.iter();
         let before =
@@ -62,14 +66,16 @@ impl Electorate<'_> {
         u32::try_from(before.count()).unwrap_or(u32::MAX)
     }
 
-    /// Whether enough can be reached to elect a leader.
+    /// Whether enough Dukes are reachable to elect a leader.
     pub(crate) fn has_majority(&self) -> bool {
         let reached = self.others.iter().filter(|voter| voter.is_reached);
         reached.count().saturating_add(1) >= self.needed
     }
 
-    /// Counts the votes for this Duke in `epoch`, that are waited for `until` then. Its own counts once that is on disk:
-    /// nobody acts on one that a crash would take back, whoever else voted for it.
+    /// Counts the votes for this Duke in `epoch`. The election ends at `until`.
+    ///
+    /// `own_vote` is whether its vote for itself is on disk. It cannot win before then, because a crash would erase
+    /// that vote.
     pub(crate) fn count(&self, now: Time, epoch: u64, own_vote: bool, until: Time) -> Outcome {
         let (mut votes, mut awaited) = (usize::from(own_vote), false);
         for Voter {
@@ -84,7 +90,7 @@ impl Electorate<'_> {
             awaited |= *is_reached && !opinion.has_voted(epoch);
         }
         let all_said = !self.others.is_empty() && !awaited && own_vote;
-        // Who slept cannot know whether the others have elected another meanwhile.
+        // After a stall, the others may already have elected another leader.
         let is_late = now.since(until) > LAPSE;
         if votes >= self.needed && own_vote && !is_late {
             Outcome::Elected
@@ -96,31 +102,31 @@ impl Electorate<'_> {
     }
 }
 
-/// What this Duke has done about leading.
+/// This Duke's election timers and counters.
 #[derive(Debug, Default)]
 pub(crate) struct Ballot {
-    /// When it stands, if the master is still down then.
+    /// When this Duke stands, if the master is still down then.
     due: Option<Time>,
-    /// Not before: another one that was voted for is given its time.
+    /// The earliest time to stand, which leaves the candidate that this Duke voted for time to finish.
     not_before: Option<Time>,
-    /// The same once the master is back: then attempts that came to nothing no longer add to that time.
+    /// Replaces `not_before` once the master is back. It lacks the back-off from failed attempts.
     not_before_anew: Option<Time>,
-    /// What kept it from standing, as it was told.
+    /// The event last published for the reason that this Duke could not stand.
     obstacle: Option<&'static str>,
-    /// Elections lost in a row.
+    /// Consecutive lost elections.
     lost: u32,
-    /// Votes given to others in a row.
+    /// Consecutive votes for other Dukes.
     given: u32,
-    /// Lapses of this Duke since the last of them.
+    /// Stalls of this process since the last of those votes.
     lapses: u32,
-    /// The sequence with which this Duke's own last vote is durable.
+    /// The state sequence number that holds this Duke's last vote for itself.
     own_vote: u64,
-    /// The highest epoch in which another member asked for a vote, given or not.
+    /// The highest epoch in which another member requested a vote, whether or not it was granted.
     rival: u64,
 }
 
-/// How long to wait after so many attempts that came to nothing. They may have come to nothing because a vote takes
-/// longer to be durable than anybody waited.
+/// Doubles the timeout `first` for each of `before` failed attempts. They may have failed because storing a vote takes
+/// longer than the timeout.
 fn growing(first: Duration, before: u32) -> Duration {
     first.saturating_mul(1 << before.min(DOUBLINGS_MAX))
 }
@@ -131,12 +137,12 @@ impl Ballot {
         self.due
     }
 
-    /// The master is another one: earlier elections mean nothing any more.
+    /// Forgets all earlier elections, because the master has changed.
     pub(crate) fn reset(&mut self) {
         *self = Self::default();
     }
 
-    /// There is no reason for an election.
+    /// Cancels the planned candidacy and the back-off, because no election is needed.
     pub(crate) fn rest(&mut self) {
         *self = Self {
             not_before: self.not_before_anew,
@@ -148,13 +154,14 @@ impl Ballot {
         };
     }
 
-    /// This Duke does not stand for now, whatever the others do.
+    /// Cancels the planned candidacy, although an election is needed.
     pub(crate) fn abstain(&mut self) {
         self.due = None;
     }
 
-    /// Takes a turn behind `rank` others, and `chance` milliseconds later. Who voted for another one gives it its time,
-    /// unless that one is `gone`.
+    /// Schedules a candidacy after `rank` other Dukes. All but the first add `chance` milliseconds of jitter.
+    ///
+    /// If this Duke voted for another, it also waits for that one, unless it is `gone`.
     pub(crate) fn take_turn(&mut self, now: Time, rank: u32, chance: u64, gone: bool) {
         let jitter = Duration::from_millis(chance).saturating_mul(rank.min(1));
         let turn = now.after(RANK_DELAY.saturating_mul(rank)).after(jitter);
@@ -162,43 +169,44 @@ impl Ballot {
         self.due = Some(earliest.map_or(turn, |earliest| earliest.max(turn)));
     }
 
-    /// It could not stand: it looks again soon. Says whether this obstacle is news.
+    /// Records that this Duke could not stand, and schedules another check. Returns whether the obstacle is new.
     pub(crate) fn is_hindered(&mut self, now: Time, obstacle: &'static str) -> bool {
         self.due = Some(now.after(OBSTACLE_PAUSE));
         self.obstacle.replace(obstacle) != Some(obstacle)
     }
 
-    /// What kept it from standing when it was last its turn.
+    /// What prevented this Duke's last candidacy.
     pub(crate) fn obstacle(&self) -> Option<&'static str> {
         self.obstacle
     }
 
-    /// Stands, with a vote for itself that is durable with the sequence `own`. Says how long it waits for votes, if the first
-    /// election takes `patience`.
+    /// Starts a candidacy whose own vote has the state sequence number `own`. Returns the election timeout, which is
+    /// `patience` doubled for each lost election.
     pub(crate) fn stand(&mut self, own: u64, patience: Duration) -> Duration {
         (self.due, self.own_vote) = (None, own);
         growing(patience, self.lost)
     }
 
-    /// The sequence with which its own last vote is durable.
+    /// The state sequence number that holds this Duke's last vote for itself.
     pub(crate) fn own_vote(&self) -> u64 {
         self.own_vote
     }
 
-    /// How long nodes may take to say how much they have, if they may take `patience` at first: they may have said nothing
-    /// in time before.
+    /// How long servers may take to report their offsets. Grows from `patience` to `most` with each failed attempt,
+    /// which slow replies may have caused.
     pub(crate) fn selection(&self, patience: Duration, most: Duration) -> Duration {
         growing(patience, self.lost).min(most.max(patience))
     }
 
-    /// So long is the span in which the next attempt follows, in milliseconds; chance chooses when.
+    /// The range of the random delay before the next attempt, in milliseconds.
     pub(crate) fn retry_span_ms(&self, most: u64) -> u64 {
         let lost = u64::from(self.lost).saturating_add(1);
         RETRY_MS.saturating_mul(lost).min(most)
     }
 
-    /// It came to nothing; another attempt follows at a time of this Duke's own. Whom it chose cannot be promoted: then
-    /// it chooses anew at once, the second time after a pause.
+    /// Schedules another attempt after a failure, with `chance` milliseconds of jitter.
+    ///
+    /// `soon` means that the selected server could not be promoted. The first retry is then immediate.
     pub(crate) fn retry(&mut self, now: Time, chance: u64, soon: bool) {
         let wait = Duration::from_millis(50_u64.saturating_add(chance));
         let at_once = soon && self.lost == 0;
@@ -206,12 +214,12 @@ impl Ballot {
         self.due = Some(if at_once { now } else { now.after(wait) });
     }
 
-    /// Nobody was fit to be promoted, or to elect this Duke.
+    /// Records why an attempt failed, so that the same event is not published again.
     pub(crate) fn note_obstacle(&mut self, obstacle: &'static str) {
         self.obstacle = Some(obstacle);
     }
 
-    /// Voted for another one, which is given the time of an election and a promotion.
+    /// Records a vote for another Duke, and leaves that one time to win the election and promote a server.
     pub(crate) fn voted(&mut self, now: Time, patience: Duration, chance: u64) {
         let from = now.after(Duration::from_millis(chance));
         let earliest = from.after(growing(patience, self.given));
@@ -220,8 +228,8 @@ impl Ballot {
         self.due = self.due.map(|due| due.max(earliest));
     }
 
-    /// This Duke did not run for so long, or its clock has leapt: that is no time in which it waited for another one. It has not
-    /// heard meanwhile how far that one is.
+    /// Extends the wait for another candidate by a stall of this process or a jump of its clock. This Duke could not
+    /// learn of the candidate's progress during that time.
     pub(crate) fn forgive(&mut self, now: Time, lapse: Lapse) {
         self.lapses = self.lapses.saturating_add(1);
         let slept = lapse.pardoned(self.lapses);
@@ -233,22 +241,22 @@ impl Ballot {
         }
     }
 
-    /// Whoever was voted for has made its master, and is waited for no longer.
+    /// Ends the wait for the candidate that this Duke voted for, because it has promoted a server.
     pub(crate) fn stop_waiting(&mut self) {
         (self.not_before, self.not_before_anew) = (None, None);
     }
 
-    /// Another member asked for a vote in this epoch.
+    /// Records that another member requested a vote in `epoch`.
     pub(crate) fn heard_candidate(&mut self, epoch: u64) {
         self.rival = self.rival.max(epoch);
     }
 
-    /// Whether nobody else has stood for election since this epoch, as far as this Duke heard.
+    /// Whether no other member is known to have stood in an epoch after `epoch`.
     pub(crate) fn is_latest(&self, epoch: u64) -> bool {
         self.rival <= epoch
     }
 
-    /// Whether another Duke that was voted for just now is given its time.
+    /// Whether this Duke is still waiting for a candidate that it voted for.
     pub(crate) fn waits_for_another(&self, now: Time) -> bool {
         self.not_before.is_some_and(|earliest| earliest > now)
     }

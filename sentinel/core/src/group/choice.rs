@@ -1,7 +1,12 @@
-//! Whom to promote: which node has the best claim to the master's place.
+//! Selects the server to promote.
 //!
-//! Closed groups know the history of their data and go by it; open ones go by what stock Sentinel goes by. A node that is
-//! empty, half synced or of another history is never promoted while a better one may come back.
+//! Each eligible server gets a [`Claim`], and the greatest claim wins. Managed mode tracks the group's replication IDs,
+//! and ranks servers by how much data they have and then by priority. Standalone mode ranks by priority and then by
+//! offset, like Redis Sentinel. Run IDs break ties, so that all Dukes select the same server.
+//!
+//! Promotion makes every other server copy the selected one. A server that is empty, partly synced or has an unrelated
+//! replication ID is therefore never selected while a better one may return. If an interrupted failover has already
+//! promoted a server that has all of the winner's data, that server is kept.
 
 mod fuller;
 mod view;
@@ -22,43 +27,49 @@ use crate::{
     mutation::Mutant,
 };
 
-/// What claims are ordered by.
+/// How servers are ranked.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Order<N> {
-    /// By data, then by priority, because what only one node has would be lost; and by how the master holds its role.
+    /// Managed mode: by data and then by priority, because writes that only one server has would otherwise be lost. The
+    /// value says whether the current master still has its role.
     History(MasterRole),
-    /// By priority, then by data; and replicas before masters, unless one of these has taken over already. Of masters the one
-    /// comes first that the lost one follows: a leader made it master, and has not told yet or died before it could.
+    /// Standalone mode: by priority and then by data. Replicas rank above masters, unless a master has already taken
+    /// over.
+    ///
+    /// The value is the server that the old master replicates from, which ranks first among masters. A leader promoted
+    /// it, and has not announced that yet or died before it could.
     Stock(Option<N>),
 }
 
-/// How a node comes to the master's place; the last one goes first.
+/// The grounds on which a server can become master, from weakest to strongest.
 #[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
 enum Title {
-    /// A master of its own. What it took is not the group's data, but all there is.
+    /// An independent master. Its writes are not the group's data, but there is no other data.
     Stranger,
-    /// The master itself, which became a replica or was started anew.
+    /// The current master, after it became a replica or restarted.
     Itself,
-    /// It has what the master has, and more.
+    /// A server that has all of the master's data, and more.
     Successor,
-    /// A replica whose data is not whole, or of an older history.
+    /// A replica whose data is incomplete, or has an older replication ID.
     Doubtful,
     Replica,
 }
 
-/// What a node has to offer: the greatest claim wins. Names settle what is equal, so that all Dukes choose alike.
+/// A server's rank as a candidate for promotion. The greatest claim wins. Run IDs break ties, so that all Dukes agree.
 #[derive(Eq, Ord, PartialEq, PartialOrd)]
 struct Claim<'s> {
     title: Title,
     weights: [u64; 2],
-    /// A master that never had a replica tells the offset 0, whatever it has.
+    /// A master that never had a replica reports offset 0, even if it has data.
     has_keys: bool,
     name: Reverse<(bool, &'s str)>,
 }
 
 impl NodeView<'_> {
-    /// The same of a node that may take the master's place. If it cannot just now, its data is withheld: it may have more
-    /// than it shows, as long as it is awaited.
+    /// Marks the server's data as withheld or useless if it cannot be promoted now.
+    ///
+    /// While `is_awaited`, an unreachable or loading server counts as withheld, because it may have more data than it
+    /// has reported.
     pub(crate) fn weighed(self, is_reached: bool, is_awaited: bool) -> Self {
         let is_useless = matches!(self.data, Data::Useless(_));
         let data = match self.info {
@@ -75,7 +86,7 @@ impl NodeView<'_> {
         Self { data, ..self }
     }
 
-    /// Why a living master is not moved to this node, in words for people; nothing, if it can be.
+    /// Why this server cannot be the target of a switchover, as text for users. `None` if it can.
     pub(crate) fn obstacle_of_heir(&self) -> Option<&'static str> {
         match self.data {
             Data::Useless(why) | Data::Withheld(why) => Some(why),
@@ -89,12 +100,14 @@ impl NodeView<'_> {
         matches!(self.info.role, Role::Replica { .. })
     }
 
-    /// Whether it has yet to say what it is now. Who never said that, or refuses to, is not waited for.
+    /// Whether a fresh `INFO` reply is still expected. A server that has never replied, or rejects `INFO`, is not
+    /// waited for.
     fn owes_word(&self) -> bool {
         !self.is_fresh && !self.info.run_id.is_empty() && !self.info.is_withheld
     }
 
-    /// Whether it has data to go on with, and nothing keeps it from being master. The master itself is down by its role alone.
+    /// Whether the server has keys and can be promoted. A master that counts as down only because it is now a replica
+    /// qualifies.
     pub(crate) fn could_lead(&self) -> bool {
         let answers = !self.is_down || (self.is_replica() && !self.is_absent);
         let Info { keys, priority, .. } = *self.info;
@@ -111,7 +124,7 @@ impl NodeView<'_> {
 }
 
 impl<N: Copy + Ord> GroupView<'_, N> {
-    /// The node to promote, if there is one.
+    /// The server to promote, if there is one.
     pub(crate) fn best(&self) -> Option<N> {
         let nodes = self.nodes.iter().filter(|_| !self.may_overlook_heir());
         let claims = nodes.filter_map(|(node, said)| Some((self.claim(*node, said)?, *node)));
@@ -127,7 +140,7 @@ impl<N: Copy + Ord> GroupView<'_, N> {
         })
     }
 
-    /// Whether the master, which lives, may be moved to this node.
+    /// Whether `node` can be the target of a switchover.
     pub(crate) fn may_inherit(&self, node: &N) -> bool {
         let said = self.nodes.get(node);
         *node != self.master && said.is_some_and(|said| said.obstacle_of_heir().is_none())
@@ -141,7 +154,7 @@ impl<N: Copy + Ord> GroupView<'_, N> {
             Data::Sure(amount) => (Some(Title::Replica), amount),
         };
         let title = match self.order {
-            // It gets its role back if the leader that it made way for came to nothing.
+            // A master that stepped down is promoted again if the leader that demoted it did not finish.
             Order::History(master_role) if is_itself && master_role.made_way().is_some() => {
                 by_data.filter(|_| said.is_ready())?
             }
@@ -158,11 +171,11 @@ impl<N: Copy + Ord> GroupView<'_, N> {
         if self.broken.is(Mutant::PromoteLowest) {
             amount = u64::MAX.saturating_sub(amount);
         }
-        // The lower number wins, as in Sentinel. A master that made way comes behind whoever has as much.
+        // The lower priority number wins, as in Sentinel. The current master ranks below replicas with as much data.
         let priority = u64::from(u32::MAX.saturating_sub(info.priority));
         let weights = match self.order {
             Order::History(_) => [amount, if is_itself { 0 } else { priority }],
-            // A replica that knows no offset tells 1.
+            // A replica without an offset reports 1.
             Order::Stock(_) => [priority, amount.max(1)],
         };
         Some(Claim {
@@ -173,7 +186,7 @@ impl<N: Copy + Ord> GroupView<'_, N> {
         })
     }
 
-    /// How a node of an open group comes to the master's place; `leader` is whom the master follows.
+    /// A server's title in standalone mode. `leader` is the server that the old master replicates from.
     fn stock_title(
         &self,
         node: N,
@@ -181,7 +194,7 @@ impl<N: Copy + Ord> GroupView<'_, N> {
         by_data: Title,
         leader: Option<N>,
     ) -> Option<Title> {
-        // A master that made way has all that it acknowledged, and goes before whoever has less.
+        // A master that stepped down has every write that it acknowledged, and outranks replicas with less.
         let is_behind = self.nodes.get(&self.master).is_some_and(|own| {
             let may_return = own.is_fresh && own.data.obstacle().is_none();
             may_return && own.info.role.is_blank() && own.info.offset > said.info.offset
@@ -196,16 +209,19 @@ impl<N: Copy + Ord> GroupView<'_, N> {
         }
     }
 
-    /// Whether the node that the master follows has all of its data, and no less than the `best` of the others: offsets go on
-    /// from one master to the next. What a master said before it was lost may be of the time before it was made one.
+    /// Whether `leader`, which the old master replicates from, has all of the old master's data and no less than
+    /// `best`.
+    ///
+    /// Offsets are comparable because they continue across a promotion. The old master's `INFO` must be fresh, since an
+    /// older reply may predate its own promotion.
     fn has_taken_over(&self, leader: N, best: N) -> bool {
         let offset = |node| self.nodes.get(&node).map(|said| said.info.offset);
         let has_all = self.fresh(&self.master).is_some() && self.heir(self.master) == leader;
         has_all && offset(leader) >= offset(best)
     }
 
-    /// Whether the master made way, and somebody who is not down has not been heard: a leader may just have promoted that one,
-    /// which ends its connections.
+    /// Whether the master has stepped down while a live server has not replied yet. Another leader may just have
+    /// promoted that server, which closes its connections.
     fn may_overlook_heir(&self) -> bool {
         let own = self.nodes.get(&self.master);
         let made_way = match self.order {
@@ -216,14 +232,16 @@ impl<N: Copy + Ord> GroupView<'_, N> {
         made_way && self.nodes.values().any(is_unheard)
     }
 
-    /// Whether the master takes no writes, as far as is known.
+    /// Whether the master is known not to accept writes: it is down or has become a replica.
     fn is_vacant(&self) -> bool {
         let master = self.nodes.get(&self.master);
         master.is_none_or(|master| master.is_down || master.is_replica())
     }
 
-    /// The master itself, if it is back from a restart with a part of the present history. Another one that has as much
-    /// and could be promoted goes first; one that may never be (`replica-priority 0`) is not waited for if it has no more.
+    /// The title of the current master if it has restarted with some of the group's current data.
+    ///
+    /// It competes with the other eligible servers, which win a tie. If there are none, it must have all the data of
+    /// the others, so a server with `replica-priority 0` is waited for only if it has more.
     fn rejoined(&self, by_data: Option<Title>, said: &NodeView<'_>) -> Option<Title> {
         let is_lost = matches!(self.order, Order::History(MasterRole::Lost));
         let has_part = by_data == Some(Title::Replica) && said.info.keys > 0;
@@ -238,10 +256,11 @@ impl<N: Copy + Ord> GroupView<'_, N> {
         goes_on.then_some(Title::Replica)
     }
 
-    /// Who goes on when nobody else holds a part of the present history: the master itself, once it is back, or whoever
-    /// read more of the same history from its disk. If it is back without a single key, somebody who has some takes
-    /// its place, but only once everybody was heard, and if that one has all that the others have: between histories
-    /// that went apart people choose.
+    /// The title of a server when only the restarted master may have the group's current data.
+    ///
+    /// The master qualifies, and so does a server that loaded more of the same replication history from disk. If the
+    /// master came back empty, a server with keys replaces it, but only after every server has replied and only if it
+    /// has all the data of the others. A user must choose between histories that have diverged.
     fn last_resort(&self, node: N, said: &NodeView<'_>) -> Option<Title> {
         let master = self.returned()?;
         let mut others = self
@@ -268,7 +287,7 @@ impl<N: Copy + Ord> GroupView<'_, N> {
         (has_all && said.is_able()).then_some(Title::Successor)
     }
 
-    /// The master itself, if it is back from a restart and nobody else may hold as much of its history.
+    /// The current master, if it has restarted and no other server can have more of its data.
     fn returned(&self) -> Option<&NodeView<'_>> {
         let is_lost = matches!(self.order, Order::History(MasterRole::Lost));
         let master = self
@@ -283,9 +302,11 @@ impl<N: Copy + Ord> GroupView<'_, N> {
         self.nodes.iter().all(is_outdone).then_some(master)
     }
 
-    /// Whoever takes writes already, and has all that the chosen node has: a leader that came to nothing made it
-    /// master, and what it took since would be lost. A master has all of its own history, whatever a replica of it said
-    /// a moment later.
+    /// Returns a server that is already a master and has all of `chosen`'s data, or else `chosen`.
+    ///
+    /// An interrupted failover promoted that server, and the writes that it has accepted since would otherwise be lost.
+    /// A master has all data under its own replication ID, even if its replica was sampled later and shows a higher
+    /// offset.
     fn heir(&self, chosen: N) -> N {
         let takes_over = |node: &N, said: &NodeView<'_>| {
             let (own, data) = (&said.info.lineage, self.nodes.get(&chosen)?.info);

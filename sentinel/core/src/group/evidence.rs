@@ -1,13 +1,17 @@
-//! Is the master down? What a Duke goes by, what each says of it, and whether enough of them agree (`O_DOWN`).
+//! Decides whether the master is down: this Duke's own evidence, the other Dukes' opinions, and their quorum
+//! (`O_DOWN`).
 //!
-//! There are two kinds of evidence. Silence is none of death: it takes its time ([`super::latency`]) before it counts. A
-//! process is gone if its agent saw it exit, or if it ended its connections and nobody listens there any more; that is known
-//! at once. But a firewall may say so in its name: so one Duke's word is never enough for it, and the master's replicas are
-//! asked, who lose touch with it at the same moment, when they have read all that it sent. The two are counted apart: doubts
-//! of two kinds never add up.
+//! There are two kinds of evidence, which are counted separately and never add up to a quorum:
 //!
-//! The kernel closes the sockets of a dying process only after it has freed its memory, which takes hundreds of milliseconds for
-//! gigabytes. After an agent's report it is therefore enough that the replicas have stopped receiving data.
+//! - **The master is down:** it is silent or has lost its role. Silence does not prove a failure, so it counts only
+//!   after a [timeout](super::latency).
+//! - **Its process is gone:** its agent saw it exit, or it closed its connections and its port now refuses new ones.
+//!   This is known at once, but a firewall can look the same. One Duke's finding is therefore never enough, and the
+//!   replicas must confirm it. They lose their link at the same moment, once they have read all that the master sent.
+//!
+//! The kernel closes the sockets of a dying process only after it has freed its memory, which takes hundreds of
+//! milliseconds for gigabytes. After an agent's report it is therefore enough that the replicas have stopped receiving
+//! data.
 
 use std::time::Duration;
 
@@ -15,29 +19,29 @@ use duke_resp::Frame;
 
 use crate::{input::LinkError, time::Time};
 
-/// Between two questions to the others about a master that is down. Sentinel: ask-period, a second.
+/// How often the other Dukes are asked about a master that is down. Sentinel's `ask-period` is one second.
 pub(crate) const OPINION_PERIOD: Duration = Duration::from_millis(100);
 
-/// The word for it between Dukes that the master's process is gone. In a question it stands where a candidate would: a
-/// Duke that does not know the word takes it for one that is no member, and neither votes nor counts who asks.
+/// The token by which Dukes report that the master's process is gone. In a request it replaces the candidate's ID. A
+/// Duke that does not know the token treats it as a non-member, so it neither votes nor counts the sender's opinion.
 pub(crate) const GONE: &str = "gone";
 
-/// Why a Duke finds somebody down.
+/// Why a Duke considers a server down.
 #[derive(Clone, Copy, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]
 pub(crate) enum Evidence {
-    /// It has owed an answer for too long.
+    /// It has not replied for too long.
     #[default]
     Silence,
-    /// It restarted, or is no master any more: whatever it is now, it is not what it was.
+    /// It has restarted or is no longer a master.
     RoleLost,
-    /// It ended a connection that stood, and nobody has listened there since.
+    /// It closed an established connection, and its port has refused connections since.
     ConnectionRefused,
-    /// Its agent saw its process end.
+    /// Its agent saw its process exit.
     Exited,
 }
 
 impl Evidence {
-    /// What there is, the kind that needs no further witness first.
+    /// The available evidence. Kinds that need no confirmation by replicas take precedence.
     pub(crate) fn of(restarted: bool, silent: bool, contact: Contact) -> Option<Self> {
         match (restarted, silent) {
             (true, _) => Some(Self::RoleLost),
@@ -46,12 +50,13 @@ impl Evidence {
         }
     }
 
-    /// Whether silence may still come to tell more than this does.
+    /// Whether this evidence will be replaced by [`Self::Silence`] once the timeout expires.
     pub(crate) fn may_become_silence(self) -> bool {
         matches!(self, Self::ConnectionRefused | Self::Exited)
     }
 
-    /// What `+sdown` says of it besides: nothing of what stock means by it, too, nor of what `+reboot` tells.
+    /// The suffix of the `+sdown` event. Empty for Redis Sentinel's own reason, and for a restart, which `+reboot`
+    /// reports.
     pub(crate) fn remark(self) -> &'static str {
         match self {
             Self::Silence | Self::RoleLost => "",
@@ -61,44 +66,44 @@ impl Evidence {
     }
 }
 
-/// What the last connections to a server, and its agent, tell of its process.
+/// What recent connections and the agent's reports show about a server's process.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub(crate) enum Contact {
-    /// Nothing, or that it is there.
+    /// There is no sign that the process has ended.
     #[default]
     Usual,
-    /// It ended one that stood: what becomes of the next one tells more.
+    /// The server closed an established connection. The next attempt will show whether it is gone.
     Ended,
-    /// It is gone `by` this evidence; others were `asked` about it then, if they were.
+    /// The process is gone, `by` this evidence. `asked` is when this Duke began to ask others about it.
     Gone { by: Evidence, asked: Option<Time> },
 }
 
 impl Contact {
-    /// A connection ended, or never came to stand; `stood` if we had been let in.
+    /// The state after a connection ended or failed. `stood` is whether the login on it had succeeded.
     pub(crate) fn after(self, stood: bool, error: LinkError) -> Self {
         use LinkError::{Closed, Refused, Reset, Shortage, TimedOut, Unreachable};
         let (by, asked) = (Evidence::ConnectionRefused, None);
         match (self, error) {
-            // Whoever takes connections in its place, a proxy or its agent, does not bring it back.
+            // A proxy or the agent may accept connections in place of a process that has exited.
             _ if self.has_exited() => self,
             (Self::Usual, _) if !stood => Self::Usual,
-            // Also one that was taken and ended before we were let in: it may just have been dying.
+            // This includes a connection that was closed before the login: the process may have been dying.
             (_, Closed | Reset) => Self::Ended,
             (Self::Ended, Refused) => Self::Gone { by, asked },
-            // A pod that is gone takes its address with it in the end.
+            // The address of a deleted pod eventually becomes unreachable.
             (Self::Gone { .. }, Refused | TimedOut | Unreachable) | (_, Shortage) => self,
-            // A time-out, or no way there, is silence.
+            // A timeout or an unreachable host counts as silence.
             _ => Self::Usual,
         }
     }
 
-    /// Its agent saw it end.
+    /// The state after the agent has reported the process's exit.
     pub(crate) fn exited(self) -> Self {
         let (by, asked) = (Evidence::Exited, self.asked());
         Self::Gone { by, asked }
     }
 
-    /// What says that it is gone, if anything does.
+    /// The evidence that the process is gone, if any.
     fn evidence(self) -> Option<Evidence> {
         match self {
             Self::Gone { by, .. } => Some(by),
@@ -114,7 +119,7 @@ impl Contact {
         self.evidence().is_some()
     }
 
-    /// If it is gone and nobody was asked about that yet, notes that they are `now`, and returns true.
+    /// Records that others are asked `now`, and returns true, if the process is gone and they have not been asked yet.
     pub(crate) fn ask(&mut self, now: Time) -> bool {
         match self {
             Self::Gone { asked, .. } if asked.is_none() => asked.replace(now).is_none(),
@@ -122,7 +127,7 @@ impl Contact {
         }
     }
 
-    /// Since when others have been asked about it.
+    /// When this Duke began to ask others about the process.
     pub(crate) fn asked(self) -> Option<Time> {
         match self {
             Self::Gone { asked, .. } => asked,
@@ -131,23 +136,23 @@ impl Contact {
     }
 }
 
-/// What a replica has to say of a master that is gone.
+/// A replica's part in confirming that the master's process is gone.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub(crate) enum Testimony {
-    /// Nothing: it was not in touch with the master when that began.
+    /// It cannot confirm anything, because it was not connected to the master at the time.
     #[default]
     None,
-    /// It was, and must have noticed the master's death, but has not answered since.
+    /// It was connected and should have noticed the failure, but has not replied since.
     Awaited,
-    /// It was, and has answered.
+    /// It was connected, and has replied since.
     Given,
-    /// It has answered twice in a row with the same offset: it has applied all that it received.
+    /// It has reported the same offset twice in a row, so it has applied all that it received.
     Drained,
 }
 
 impl Testimony {
-    /// It says what it is now; `is_idle` if its offset has not moved since its previous answer, `is_later` if it was asked after
-    /// that answer.
+    /// The state after another reply. `is_idle` means that the offset has not changed since the previous reply, and
+    /// `is_later` that the query was sent after that reply arrived.
     pub(crate) fn given(self, is_idle: bool, is_later: bool) -> Self {
         match self {
             Self::None => Self::None,
@@ -158,26 +163,28 @@ impl Testimony {
     }
 }
 
-/// When to ask once more who had not noticed that the master is gone: within milliseconds, then ever
-/// later. After one usual period of questions nothing is hurried any more.
+/// The delay before asking again those who have not noticed that the master is gone. It doubles from one millisecond.
+/// `None` after one [`OPINION_PERIOD`], when the normal schedule resumes.
 pub(crate) fn pause_of_doubt(now: Time, asked: Time) -> Option<Duration> {
     let passed = now.since(asked);
     (passed < OPINION_PERIOD).then(|| passed.max(Duration::from_millis(1)))
 }
 
-/// Whether the master's replicas confirm that its process is gone: all witnesses, and at least one. Each says whether it
-/// is in touch with the master, if it has answered since that refused us.
+/// Whether the replicas confirm that the master's process is gone. There must be at least one, and all must have lost
+/// their link.
+///
+/// Each item is whether a replica's link is up, or `None` if it has not replied since the failure.
 pub(crate) fn is_confirmed_by(mut replicas: impl Iterator<Item = Option<bool>>) -> bool {
     let is_apart = |in_touch| in_touch == Some(false);
     replicas.next().is_some_and(is_apart) && replicas.all(is_apart)
 }
 
-/// What a Duke found out about the master by itself.
+/// What one Duke has observed of the master.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub(crate) struct Finding {
-    /// It is silent, or lost its role.
+    /// The master is silent, or has lost its role.
     pub(crate) down: bool,
-    /// The master that it was is gone: it has exited, refuses connections, or lost its role.
+    /// The master has exited, refuses connections, or has lost its role.
     pub(crate) gone: bool,
 }
 
@@ -187,7 +194,7 @@ impl Finding {
     }
 }
 
-/// How many Dukes found one kind of evidence, and how many must.
+/// How many Dukes have found one kind of evidence, and how many are needed.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) struct Count {
     pub(crate) own: bool,
@@ -196,7 +203,7 @@ pub(crate) struct Count {
 }
 
 impl Count {
-    /// Of all Dukes.
+    /// The total, including this Duke.
     pub(crate) fn all(self) -> usize {
         self.others.saturating_add(usize::from(self.own))
     }
@@ -205,7 +212,7 @@ impl Count {
         self.own && self.all() >= self.needed
     }
 
-    /// By which of the two the master is judged: that it is `gone` if enough say so and its replicas `confirm` it.
+    /// The count that decides: `gone` if it reaches its quorum and the replicas `confirm` it, otherwise `down`.
     pub(crate) fn decisive(down: Self, gone: Self, confirm: impl FnOnce() -> bool) -> Self {
         if gone.is_enough() && confirm() {
             gone
@@ -215,7 +222,7 @@ impl Count {
     }
 }
 
-/// Notes whether somebody is down now; says by which event that is told, if it is news.
+/// Updates the time since which an instance has been down. Returns the event to publish if its state has changed.
 pub(crate) fn mark(down: &mut Option<Time>, now: Time, is_down: bool) -> Option<&'static str> {
     if down.is_some() == is_down {
         return None;
@@ -224,8 +231,10 @@ pub(crate) fn mark(down: &mut Option<Time>, now: Time, is_down: bool) -> Option<
     Some(if is_down { "+sdown" } else { "-sdown" })
 }
 
-/// The answer to `is-master-down-by-addr`, as [`Opinion::answered`] reads it: what this Duke found, and for whom it voted
-/// when. That the master's process is gone stands behind the rest: who does not know of that evidence waits for silence.
+/// Builds the reply to `is-master-down-by-addr`, which [`Opinion::answered`] parses: this Duke's finding and its last
+/// vote.
+///
+/// [`GONE`] is an extra last element, so a peer that does not know it simply waits for the timeout.
 pub(crate) fn answer(finding: Finding, (leader, epoch): (String, u64)) -> Frame {
     let down = Frame::Integer(i64::from(finding.down));
     let gone = finding.gone.then(|| Frame::bulk(GONE));
@@ -233,14 +242,14 @@ pub(crate) fn answer(finding: Finding, (leader, epoch): (String, u64)) -> Frame 
     Frame::Array(told.into_iter().chain(gone).collect())
 }
 
-/// What another Duke said of the master, and for whom it voted.
+/// Another Duke's latest finding about the master, and its latest vote.
 #[derive(Debug)]
 pub(crate) struct Opinion {
-    /// When it last said so, and what it had found.
+    /// The finding, and when it arrived.
     said: Option<(Time, Finding)>,
-    /// The last vote it told us of, `(leader, epoch)`.
+    /// The last vote that it reported, as `(leader, epoch)`.
     vote: Option<(String, u64)>,
-    /// When it is to be asked again.
+    /// When to ask it again.
     next: Time,
 }
 
@@ -253,7 +262,7 @@ impl Opinion {
         }
     }
 
-    /// Takes the answer to `is-master-down-by-addr`; with `votes`, also for whom it voted.
+    /// Records a reply to `is-master-down-by-addr`. The vote in it is recorded only if `votes` is set.
     pub(crate) fn answered(&mut self, now: Time, reply: &Frame, votes: bool) {
         let Some(([down, leader, epoch], more)) =
             reply.as_array().and_then(|all| all.split_first_chunk())
@@ -273,76 +282,76 @@ impl Opinion {
         }
     }
 
-    /// It asked what this Duke thinks, or for its vote: it would not if it did not find the master down.
+    /// Records that the Duke asked for our opinion or vote, which implies that it considers the master down.
     pub(crate) fn asks(&mut self, now: Time) {
         let (down, gone) = (true, false);
         self.tells(now, Finding { down, gone });
     }
 
-    /// It told by its question what it found.
+    /// Records a finding that the Duke sent with its request.
     pub(crate) fn tells(&mut self, now: Time, finding: Finding) {
         self.said = Some((now, finding));
     }
 
-    /// The master is another one: what was said of the one before tells nothing.
+    /// Discards the finding, because the master has changed.
     pub(crate) fn forget(&mut self) {
         self.said = None;
     }
 
-    /// Whether it said, no longer ago than `life`, that the master is down.
+    /// Whether the Duke reported the master down within the last `life`.
     pub(crate) fn finds_down(&self, now: Time, life: Duration) -> bool {
         self.finding(now, life).down
     }
 
-    /// What it said no longer ago than `life`.
+    /// The Duke's finding, or an empty one if it is older than `life`.
     pub(crate) fn finding(&self, now: Time, life: Duration) -> Finding {
         let said = self.said.filter(|(at, _)| now.since(*at) <= life);
         said.map_or_else(Finding::default, |(_, finding)| finding)
     }
 
-    /// Whether it said so after `since`, and no longer ago than `life`; whether it found the master down then.
+    /// Whether the Duke found the master down or gone. `None` unless it reported after `since` and within the last
+    /// `life`.
     pub(crate) fn after(&self, since: Time, now: Time, life: Duration) -> Option<bool> {
         let (at, finding) = self.said?;
         (at > since && now.since(at) <= life).then_some(finding.is_bad())
     }
 
-    /// Whether it may stand for election now that the master is down since then: who said later that it finds the master
-    /// well will not.
+    /// Whether the Duke may stand for election. It will not if it has reported the master healthy since `master_down`.
     pub(crate) fn may_stand(&self, master_down: Option<Time>) -> bool {
         let well = self.said.filter(|(_, finding)| !finding.is_bad());
         let well = well.map(|(at, _)| at);
         well < master_down
     }
 
-    /// The last vote it told us of, `(leader, epoch)`.
+    /// The last vote that the Duke reported, as `(leader, epoch)`.
     pub(crate) fn vote(&self) -> Option<&(String, u64)> {
         self.vote.as_ref()
     }
 
-    /// Whether its vote in `epoch`, or a later one, is known.
+    /// Whether it is known to have voted in `epoch` or later.
     pub(crate) fn has_voted(&self, epoch: u64) -> bool {
         self.vote.as_ref().is_some_and(|(_, at)| *at >= epoch)
     }
 
-    /// When it is to be asked again.
+    /// When to ask it again.
     pub(crate) fn next(&self) -> Time {
         self.next
     }
 
-    /// Asks again then, not before.
+    /// Schedules the next query.
     pub(crate) fn ask_at(&mut self, time: Time) {
         self.next = time;
     }
 }
 
-/// Whether enough Dukes find the master down.
+/// Whether a quorum of Dukes considers the master down.
 #[derive(Debug, Default)]
 pub(crate) struct Agreement {
     since: Option<Time>,
 }
 
 impl Agreement {
-    /// Since when they agree.
+    /// When the quorum was reached.
     pub(crate) fn since(&self) -> Option<Time> {
         self.since
     }
@@ -351,13 +360,13 @@ impl Agreement {
         self.since.is_some()
     }
 
-    /// The master is another one: nobody has found it down yet.
+    /// Clears the state, because the master has changed.
     pub(crate) fn reset(&mut self) {
         self.since = None;
     }
 
-    /// Draws the conclusion from how many Dukes find the master down: this one, if `own`, and `others`. Says which event
-    /// to publish if it is another one than before, and what more to say of it.
+    /// Updates the state from the Dukes that consider the master down: this one if `own`, and `others`. The quorum must
+    /// include this Duke. If the state has changed, returns the event to publish and its suffix.
     pub(crate) fn conclude(
         &mut self,
         now: Time,

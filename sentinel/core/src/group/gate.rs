@@ -4,14 +4,14 @@
 
 /// The option of `SENTINEL SET`, and the field of `DUKE STATUS`, for how many replicas confirm a write at the gate.
 pub const CONFIRMATIONS: &str = "confirmations";
-/// The same for the ports that clients receive in place of the servers' own: `PORT,TLS-PORT`, or `none`.
+/// The option and field for the ports that clients receive in place of the servers' own: `PORT,TLS-PORT`, or `none`.
 pub const CLIENT_PORTS: &str = "client-ports";
 const NO_PORTS: &str = "none";
 
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
 pub(crate) struct Gate {
     pub(crate) confirmations: u32,
-    /// Without TLS, and with it.
+    /// The plaintext port and the TLS port.
     pub(crate) client_ports: Option<[u16; 2]>,
 }
 
@@ -20,7 +20,7 @@ impl Gate {
         [CONFIRMATIONS, CLIENT_PORTS].contains(&name)
     }
 
-    /// The same with one option changed. `None` for an unknown option or a bad value.
+    /// A copy with one option changed. `None` for an unknown option or a bad value.
     pub(crate) fn with(self, option: &str, value: &str) -> Option<Self> {
         let port = |text: &str| text.parse().ok().filter(|port| *port > 0);
         let (confirmations, client_ports) = match (option, value.split_once(',')) {
@@ -48,7 +48,8 @@ impl Gate {
         ]
     }
 
-    /// The same, or nothing for the defaults: a group without a gate keeps its state file readable by older Dukes.
+    /// Like [`Self::words`], but empty for the defaults, so that older Dukes can read the state file of a group without
+    /// a gate.
     pub(crate) fn words_if_set(self) -> impl Iterator<Item = (&'static str, String)> {
         self.words()
             .into_iter()

@@ -1,8 +1,11 @@
-//! What sentinels tell each other of themselves and of a master: stock's text. Dukes of closed groups say more behind it.
+//! The hello message, in which a sentinel announces itself and the master that it knows.
+//!
+//! Sentinels learn of each other and of failovers from these messages. The format is Redis Sentinel's. Dukes in managed
+//! mode append further fields.
 
 use std::fmt;
 
-/// Where they tell it.
+/// The Pub/Sub channel for hello messages.
 pub(crate) const CHANNEL: &str = "__sentinel__:hello";
 
 /// `ip,port,id,epoch,name,master-ip,master-port,config-epoch`
@@ -19,7 +22,7 @@ pub(crate) struct Hello {
 }
 
 impl Hello {
-    /// Reads these fields, and gives what stands behind them; nothing if this is no hello.
+    /// Parses the standard fields, and also returns any that follow. `None` if the text is not a hello.
     pub(crate) fn read(text: &str) -> Option<(Self, impl Iterator<Item = &str>)> {
         let mut fields = text.split(',');
         let mut next = || fields.next();
@@ -37,7 +40,7 @@ impl Hello {
     }
 }
 
-/// Whether the texts of two hellos differ in nothing but the sender's current epoch.
+/// Whether two hellos differ at most in the sender's current epoch.
 pub(crate) fn is_same_but_for_epoch(one: &[u8], other: &[u8]) -> bool {
     fn rest(text: &[u8]) -> impl Iterator<Item = (usize, &[u8])> {
         let fields = text.splitn(5, |byte| *byte == b',').enumerate();

@@ -1,6 +1,12 @@
-//! The names of the group's data: which stream of writes the present master's is, and who said so.
+//! Tracks the group's replication IDs, to judge which servers have the current master's data.
 //!
-//! Servers name their stream of writes, and the one before it ([`Lineage`]); offsets mean something only within one.
+//! A *history* is the stream of writes under one replication ID. Offsets from unrelated histories cannot be compared,
+//! and a server reports only its current and previous ID ([`Lineage`]). A failed master cannot be asked at all.
+//! [`History`] therefore remembers the current master's ID, the IDs before it, and how far the master had written.
+//!
+//! The master's own report is trusted most, and a replica's is used until there is one. [`History::appraise`] then
+//! classifies each server's data, so that a high offset in an outdated or unrelated history does not win a failover.
+//! Only managed mode tracks histories.
 
 mod ancestry;
 mod position;
@@ -18,48 +24,48 @@ use crate::{
     mutation::{Broken, Mutant},
 };
 
-/// What a node's data is worth to its group.
+/// Whether a server's data makes it eligible for promotion.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Data {
-    /// Nobody goes by it, for this reason, in words for people.
+    /// The data does not count. The text gives users the reason.
     Useless(&'static str),
-    /// It may be worth something, but the node cannot be master now, for this reason.
+    /// The data may count, but the server cannot be promoted now. The text gives users the reason.
     Withheld(&'static str),
-    /// So much, but of an older history, whose offsets say nothing beside the present one's; or not a whole copy yet.
+    /// The offset of an incomplete copy, or in an older history that cannot be compared with the current one.
     Doubtful(u64),
-    /// So much of the present master's own.
+    /// The offset in the current master's history.
     Sure(u64),
 }
 
-/// What a node has kept of all that it confirmed to masters of the group, or had confirmed itself.
+/// The data of a server that still holds every write that it confirmed, or that was confirmed to it as master.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) struct Kept {
-    /// So much of the present master's history, and nothing else that counts: nobody confirmed what the node may have had
-    /// more when that history began.
+    /// The server's offset in the current master's history. Any writes that it has beyond the start of that history,
+    /// under an older ID, were never confirmed.
     part: Option<u64>,
-    /// It belongs to that history, or to one that goes on from it. Any other one may have been given up.
+    /// The data belongs to the current history or to one that continues it. Any other history may have been abandoned.
     pub(crate) is_fit: bool,
 }
 
-/// What became of the data that the master had when it went down.
+/// What has become of the data that the master had when it went down.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum MasterData {
-    /// It may still come back.
+    /// The master may still return with it.
     Awaited,
-    /// It is back, read from a log of every write.
+    /// The master has returned, and has loaded it from its AOF.
     Returned,
-    /// It is lost, or can be compared with what others have.
+    /// It is lost, or can be compared with the other servers' data.
     Settled,
 }
 
 impl Data {
-    /// That of a former master which may lack any amount of its successor's writes.
+    /// The data of a former master, which may lack any number of its successor's writes.
     pub(crate) const FORMER: Self = Self::Useless("is a former master that has not resynced");
-    /// That of a replica in a history of the group which the master names no more. Nothing tells how much it lacks.
+    /// The data of a replica in a history that the master no longer reports. How much it lacks is unknown.
     pub(crate) const ANCIENT: Self = Self::Useless("has data with an outdated replication ID");
 
-    /// The same of a node that lacks what the master had written long before that went down: as long as the master may
-    /// come back with it, the node does not take its place.
+    /// Downgrades the data of a server that was far behind when the master went down. That server is not promoted while
+    /// the master may return with the missing writes.
     pub(crate) fn outdated(self, master: MasterData) -> Self {
         match (self, master) {
             (Self::Useless(_), _) | (_, MasterData::Settled) => self,
@@ -68,7 +74,7 @@ impl Data {
         }
     }
 
-    /// Why nobody is promoted for it, in words for people; nothing, if somebody could be.
+    /// Why this data rules out a promotion, as text for users. `None` if it does not.
     pub(crate) fn obstacle(self) -> Option<&'static str> {
         match self {
             Self::Useless(why) | Self::Withheld(why) => Some(why),
@@ -77,24 +83,25 @@ impl Data {
     }
 }
 
-/// Whether one node's history contains the other's as far as that goes.
+/// Whether the replication IDs and offsets show that `one` has all of `other`'s data.
 pub(crate) fn holds_all_of(one: &Info, other: &Info) -> bool {
     let part = one.lineage.part_of(&other.lineage.now, one.offset);
     other.lineage.is_known() && part.is_some_and(|part| part >= other.offset)
 }
 
 impl Kept {
-    /// How much of the present master's history that is.
+    /// The offset in the current master's history, or 0 if there is none.
     pub(crate) fn part(self) -> u64 {
         self.part.unwrap_or_default()
     }
 
-    /// Whether one node, which says this of itself, has all that another one has kept.
+    /// Whether this server, which reports `info`, has all the data of the server that has kept `other` and reports
+    /// `others`.
     pub(crate) fn includes(self, info: &Info, other: Self, others: &Info) -> bool {
         match (self.part, other.part) {
             (Some(part), Some(other)) => part >= other,
             (_, _) if holds_all_of(info, others) => true,
-            // A replica that has just come in touch names the end of its own data as that of the history before.
+            // A replica that has just connected reports the end of its own data as the end of the previous history.
             (_, _) => {
                 let (known, before) = (&others.lineage, &info.lineage.before);
                 known.is_known() && *before == known.now && info.offset >= others.offset
@@ -102,7 +109,7 @@ impl Kept {
         }
     }
 
-    /// The same of a former master.
+    /// Marks the data as a former master's, which can serve as a witness but is not fit for promotion.
     pub(crate) fn of_former(self) -> Self {
         Self {
             is_fit: false,
@@ -111,44 +118,44 @@ impl Kept {
     }
 }
 
-/// Who named the present history, from the least to the most believed.
+/// The source of the newest known replication ID, from least to most trusted.
 #[derive(Clone, Copy, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]
 enum Source {
-    /// The master before the present one.
+    /// The previous master.
     #[default]
     FormerMaster,
-    /// A replica in touch with the present one.
+    /// A replica that was connected to the current master.
     Replica,
-    /// The present master.
+    /// The current master.
     Master,
 }
 
-/// By how much a replica may overstate the time since it heard its master: its clock counts whole seconds.
+/// How much a replica may overstate the time since it heard from its master, because it reports whole seconds.
 const ROUNDING: Duration = Duration::from_secs(1);
 
-/// The history of the group's data, as far as this Duke was told.
+/// What this Duke knows of the group's replication IDs and offsets.
 #[derive(Debug, Default)]
 pub(crate) struct History {
     known: Option<Lineage>,
-    /// Those before it: whoever tells of one of these has been out of touch since.
+    /// The earlier histories. A server that reports one of them has not synced since.
     past: Ancestry,
-    /// That of the master before.
+    /// The previous master's replication IDs.
     former: Option<Lineage>,
     source: Source,
-    /// How long after the beginning of time whoever named it had last heard the master.
+    /// When the source of `known` last heard from the master, measured from the start of the engine's clock.
     heard: Duration,
-    /// How far the present master had written, as it and its replicas told in its reign.
+    /// The current master's offsets over time, as it and its replicas reported them during its term.
     written: Written,
-    /// The same of the master before, until the present one has said where it went on from there.
+    /// The previous master's offsets, kept until the current master reports where its own history began.
     written_before: Written,
-    /// The stream of the master before the present one, and how far it had written that when it came back as a master.
+    /// The previous master's replication ID and offset when it reappeared as a master.
     former_end: Option<(String, u64)>,
-    /// The name is from a [`Record`], and no server has confirmed it: the master may have taken another one since.
+    /// `known` comes from a [`Record`], and no server has confirmed it. The master may have changed its ID since.
     is_recalled: bool,
 }
 
 impl History {
-    /// What to write down of it, if anything is known.
+    /// The record to persist, if any history is known.
     pub(crate) fn record(&self) -> Option<Record> {
         let written = match self.source {
             Source::FormerMaster => &self.written_before,
@@ -162,7 +169,7 @@ impl History {
         )
     }
 
-    /// Takes what an earlier life of this Duke, or another Duke, knew in the present reign.
+    /// Restores a record of the current term, from this Duke's state file or from another Duke.
     pub(crate) fn recall(&mut self, record: &Record) {
         let (lineage, written) = (&record.lineage, Written::recall(record.floor));
         (self.known, self.source) = (Some(lineage.clone()), record.source);
@@ -175,9 +182,9 @@ impl History {
         }
     }
 
-    /// Another node is master: what is known is the history that it goes on from.
+    /// Starts the term of a new master. The known history becomes the one that the new master continues.
     pub(crate) fn begin_term(&mut self) {
-        // Of a master that nobody has told of there is nothing to keep.
+        // If nothing was learned about the last master, keep the offsets of the one before it.
         if std::mem::replace(&mut self.source, Source::FormerMaster) != Source::FormerMaster {
             self.written_before = std::mem::take(&mut self.written);
         }
@@ -185,16 +192,16 @@ impl History {
         self.former.clone_from(&self.known);
     }
 
-    /// The group was given a new beginning.
+    /// Forgets all histories, because the group has been bootstrapped again.
     pub(crate) fn forget(&mut self) {
         (self.known, self.written) = (None, Written::default());
         self.past = Ancestry::default();
     }
 
-    /// The master names its own, and how far that goes, at some moment of `said`, after the beginning of time. One that does not
-    /// count its writes is taken to have made one.
+    /// Records the master's own replication IDs and offset, sampled at some time within `said`. A master whose offset
+    /// does not count writes is assumed to have made one.
     pub(crate) fn told_by_master(&mut self, lineage: &Lineage, offset: u64, said: Range<Duration>) {
-        // A leader that promotes the master anew in its place hears this before the reign begins.
+        // A leader that promotes the same server again sees its new ID before the new term begins.
         if self
             .present()
             .is_some_and(|known| known.now == lineage.before)
@@ -207,16 +214,18 @@ impl History {
         self.past.end_by(offset);
     }
 
-    /// The Duke that told of the present reign passes on what its master has said. This one may never hear that master itself, and
-    /// replicas cannot show which of two branches the group has gone on with. Only names are taken: beside another Duke's
-    /// offsets every node that this one has not heard lately would seem to lag.
+    /// Records the master's replication IDs as passed on by the Duke that announced the current term.
+    ///
+    /// This Duke may never reach that master, and replicas cannot show which of two branches the group has continued.
+    /// Only the IDs are taken. Compared with another Duke's offsets, every server that this Duke has not polled
+    /// recently would seem to lag.
     pub(crate) fn told_by_duke(&mut self, record: &Record) {
         if (self.source, record.source) != (Source::FormerMaster, Source::Master) {
             return;
         }
         let knows_all = self.newest().is_none_or(|it| record.names(&it.now));
         if record.lineage.is_uncounted && !knows_all {
-            // The hello may be older than the name that this Duke has heard.
+            // The hello may be older than the ID that this Duke knows.
             return;
         }
         self.take_masters_name(&record.lineage, self.heard);
@@ -226,7 +235,7 @@ impl History {
         }
     }
 
-    /// This is the present history by the master's own word. It may be one that the master had before its reign.
+    /// Adopts the history that the master itself reported. It may be one that the master had before its term.
     fn take_masters_name(&mut self, lineage: &Lineage, heard: Duration) {
         let is_repeated = self.source == Source::Master && self.is_present(lineage);
         self.rename(lineage, Source::Master, heard);
@@ -246,23 +255,26 @@ impl History {
         }
     }
 
-    /// Who was master before says so still, and how far it has written.
+    /// Records the replication ID and offset of the previous master, which still reports itself as a master.
     pub(crate) fn told_by_former_master(&mut self, info: &Info) {
         self.former_end = Some((info.lineage.now.clone(), info.offset));
     }
 
-    /// How many bytes of its stream the group has given up with the master before the present one: what that had written
-    /// when the present history left its own, heartbeats for its replicas included. Nothing if it has not come back as it was.
+    /// How many bytes the previous master wrote after the current history branched from its own, including replication
+    /// heartbeats. The group has discarded them. `None` unless that master returned with the same history.
     pub(crate) fn given_up(&self) -> Option<u64> {
         let (name, end) = self.former_end.as_ref()?;
-        // A replica's history begins where that came in touch.
+        // A replica reports the offset at which it connected, not the one at which the history began.
         let present = self.present().filter(|_| self.source == Source::Master)?;
         (present.before == *name).then(|| end.saturating_sub(present.left))
     }
 
-    /// A replica that was in touch with the master in its reign, last at `heard`, tells of the master's history, as long
-    /// as the master itself has not; and after that if the master may have taken another name since, as it does when its
-    /// first replica comes. It is `asked_again` then. Says whether the master is to be asked for its own word.
+    /// Records the report of a replica that was connected to the master in this term, most recently at `heard`. The
+    /// replica will be polled next at `asked_again`.
+    ///
+    /// Its replication ID is accepted until the master reports its own. After that it is accepted only if the master
+    /// may have changed its ID, as it does when its first replica connects. Returns whether to query the master to
+    /// confirm that.
     pub(crate) fn told_by_replica(
         &mut self,
         lineage: &Lineage,
@@ -283,10 +295,10 @@ impl History {
         asks
     }
 
-    /// Whether a replica's word for the history goes before what is known.
+    /// Whether a replica's replication ID should replace the known one.
     ///
-    /// It may take a connection to a former process of the master for alive: then it tells of an older history than
-    /// others, or, where nothing is known of the one before, has not heard of the master for long.
+    /// A replica may not have noticed that its connection to an earlier master process is dead. It then reports an
+    /// older history than the others or, if the previous history is unknown, has not heard from the master for longer.
     fn believes_replica(&self, lineage: &Lineage, heard: Duration) -> bool {
         let former = self.former.as_ref();
         let novelty = |lineage: &Lineage| {
@@ -296,7 +308,7 @@ impl History {
                 lineage.novelty(former)
             }
         };
-        // Of two histories of one master the one that goes on from the other is the newer, whoever was heard last.
+        // A history that continues another is the newer one, whichever was reported last.
         let newer =
             |known: &Lineage| match (lineage.novelty(Some(known)), known.novelty(Some(lineage))) {
                 (Novelty::Successor, _) => true,
@@ -311,7 +323,8 @@ impl History {
             Source::FormerMaster => true,
             Source::Replica => known.is_none_or(newer),
             Source::Master => {
-                // A master that counts keeps its name. A replica with another one has been with somebody else.
+                // A master that counts its writes keeps its ID, so a replica with another ID got it from another
+                // server.
                 let may_replace = |known: &Lineage| {
                     known.now != lineage.now && (known.is_uncounted || self.is_recalled)
                 };
@@ -321,7 +334,8 @@ impl History {
         }
     }
 
-    /// This is the present history from now on. What one replica had called so is not over because another one knows better.
+    /// Makes `lineage` the current history. The replaced one becomes an ancestor, unless one replica's report merely
+    /// corrects another's.
     fn rename(&mut self, lineage: &Lineage, source: Source, heard: Duration) {
         if !self.is_present(lineage) {
             self.written = Written::default();
@@ -343,42 +357,44 @@ impl History {
         self.present().is_some_and(|known| known.now == lineage.now)
     }
 
-    /// The newest history that is known, the present master's or the one it goes on from.
+    /// The newest known history: the current master's, or the one that it continues.
     pub(crate) fn newest(&self) -> Option<&Lineage> {
         self.known.as_ref()
     }
 
-    /// The present master's history, if it is known.
+    /// The current master's history, if it is known.
     pub(crate) fn present(&self) -> Option<&Lineage> {
         let known = self.known.as_ref().filter(|known| known.is_known());
         known.filter(|_| self.source > Source::FormerMaster)
     }
 
-    /// Whether a node names the last history that is known, while nothing is known of the present master's.
+    /// Whether the current master's history is unknown, and the server reports the last one that is known.
     fn is_last_known(&self, info: &Info) -> bool {
         let newest = self.newest().filter(|known| known.is_known());
         self.source == Source::FormerMaster && newest.is_some_and(|it| it.now == info.lineage.now)
     }
 
-    /// Whether a node names the history that the present master has gone on from, for all that is known.
+    /// Whether the server reports the history that the current master is believed to continue.
     pub(crate) fn is_of_previous_term(&self, info: &Info) -> bool {
         let present = self.present().filter(|_| info.lineage.is_known());
         self.is_last_known(info) || present.is_some_and(|it| it.before == info.lineage.now)
     }
 
-    /// Whether a node may have a name of the present history that this Duke has missed, with offsets of its own.
+    /// Whether the server's replication ID may be a newer ID of the current master that this Duke has missed. Its
+    /// offsets could then not be compared with the known ones.
     fn may_be_renamed(&self, info: &Info) -> bool {
         self.is_recalled
             && !self.past.contains(&info.lineage.now)
             && self.present().is_some_and(|it| !it.meets(&info.lineage))
     }
 
-    /// Up to which of the present master's offsets a node has its stream, if it names that history or the one before.
+    /// The offset up to which the server has the current master's stream, if it reports that history or the previous
+    /// one.
     pub(crate) fn extent(&self, info: &Info) -> Option<u64> {
         let present = self.present().filter(|_| info.lineage.is_known())?;
         match &info.lineage.now {
             name if *name == present.now => Some(info.offset),
-            // Its writes were the group's until the present history began. Only the master itself knows when that was.
+            // Its writes were the group's until the current history began. Only the master knows that offset.
             name if *name == present.before && self.source == Source::Master => {
                 Some(info.offset.min(present.left))
             }
@@ -386,7 +402,8 @@ impl History {
         }
     }
 
-    /// What a node has kept that lost nothing of what it confirmed, if its data is worth this much.
+    /// The data that a server holds as a witness, given its appraisal `worth`. The caller checks that it has lost no
+    /// confirmed write.
     pub(crate) fn keeps(&self, info: &Info, worth: Data) -> Option<Kept> {
         let part = self.extent(info);
         match worth {
@@ -399,7 +416,8 @@ impl History {
         }
     }
 
-    /// How much of the present history a node is known to have whose data is worth this much; nothing if it is worth nothing.
+    /// The offset in the current history that a server is known to have, given its appraisal `worth`. `None` if it is
+    /// not eligible.
     pub(crate) fn part_worth(&self, info: &Info, worth: Data) -> Option<u64> {
         match worth {
             Data::Sure(part) => Some(part),
@@ -409,13 +427,13 @@ impl History {
         }
     }
 
-    /// Whether the present master can go on from where a node's data ends, as long as its backlog reaches that far.
+    /// Whether the server can do a partial resync from the current master, provided that the backlog is long enough.
     pub(crate) fn continues(&self, info: &Info) -> bool {
         self.extent(info) == Some(info.offset) && !info.copying
     }
 
-    /// Whether a node with this `part` of the present history lacks what was written long before the master was last heard: it had
-    /// lost touch by then, or lags far behind. While that history is not known, the same of the master before.
+    /// Whether a server at offset `part` of the current history lacks writes made long before the master was last heard
+    /// from, because it was disconnected or lagging. While that history is unknown, the previous master's is used.
     pub(crate) fn is_outdated(&self, info: &Info, part: u64) -> bool {
         if self.is_last_known(info) {
             return self.written_before.is_outdated(info.offset);
@@ -423,14 +441,15 @@ impl History {
         self.written.is_outdated(part) && !self.may_be_renamed(info)
     }
 
-    /// Whether so much of the present history is known to be enough where it is bounded what may be lost.
+    /// Whether offset `part` of the current history is known to be recent enough for bounded durability.
     pub(crate) fn is_within_bound(&self, part: u64) -> bool {
         self.written.is_within_bound(part)
     }
 
-    /// What the present master's own data is worth, or that of a node that `follows` it and was in touch: so much of its
-    /// history, or of one that goes on from it. Where one of them names none it has at least been in touch since it was
-    /// told to follow; but perhaps with an earlier process at that address, whose history ended when it was made anew.
+    /// The server's offset in the current history, if it reports that history or one that continues it.
+    ///
+    /// If the IDs cannot be compared, the offset of a server that `follows` the master and has synced is taken as it
+    /// is. That server may, however, have synced with an earlier process at the master's address.
     pub(crate) fn part(&self, info: &Info, follows: bool) -> Option<u64> {
         match self.present().filter(|_| !self.may_be_renamed(info)) {
             Some(known) if info.lineage.is_known() => info.lineage.part_of(&known.now, info.offset),
@@ -438,11 +457,12 @@ impl History {
         }
     }
 
-    /// What a node's data is worth that `follows` the master or another one.
+    /// Classifies a server's data. `follows` is whether it is configured to replicate from the current master.
     ///
-    /// Who restarted may have what it once had, and a former master writes of its own, until it has taken over the
-    /// present one's history. It has if it follows the master, names its very history, and does not say that it never was
-    /// in touch (`master_link_down_since_seconds:-1`), as who has only read an old copy back from its disk.
+    /// A restarted server may have old data, and a former master may have writes of its own, so neither counts until it
+    /// has resynced. That requires that it follows the master and reports exactly the current replication ID. It must
+    /// also not report `master_link_down_since_seconds:-1`, as a server does that has only loaded an old copy from
+    /// disk.
     pub(crate) fn appraise(
         &self,
         info: &Info,

@@ -12,7 +12,7 @@ const DUKES: &str = "dukes";
 const NAME_BYTES_MAX: usize = 253;
 const NODES_MAX: usize = 256;
 
-/// The names of a group. Its text is `dukes=NAME,IP:PORT=NAME,…`, or `none`.
+/// The DNS names of a group. The text form is `dukes=NAME,IP:PORT=NAME,…`, or `none`.
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
 pub struct Hostnames {
     dukes: Option<String>,
@@ -20,7 +20,7 @@ pub struct Hostnames {
 }
 
 impl Hostnames {
-    /// `dukes` is one name that leads to any of the Dukes.
+    /// `dukes` is a single name that resolves to any of the Dukes.
     #[must_use]
     pub const fn new(dukes: Option<String>, nodes: BTreeMap<SocketAddr, String>) -> Self {
         Self { dukes, nodes }

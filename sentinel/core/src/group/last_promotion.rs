@@ -1,5 +1,8 @@
-//! The present master's time in office: when it began, whether the disk knows of it, whether the clients of the
-//! master before it are still to be cut off, and who failed to take its place.
+//! The state that a Duke keeps since the last promotion.
+//!
+//! It records when and how this Duke learned of the master, which write makes that durable, and whether the old
+//! master's clients must still be disconnected. It also lists the servers whose promotion has failed recently, so that
+//! the next attempt selects another one.
 
 use std::time::Duration;
 
@@ -9,33 +12,33 @@ use crate::{
     time::Time,
 };
 
-/// A node that did not become master when it was told to is not told again for this long.
+/// How long a server is skipped after its promotion has failed.
 const UNFIT: Duration = Duration::from_secs(5);
 
-/// How this Duke came to know the present master.
+/// How this Duke learned of the current master.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Origin {
-    /// From its state or its configuration.
+    /// From its state file or its configuration.
     Configured,
     /// From another Duke, or from the operator.
     Adopted,
-    /// It promoted that node itself.
+    /// It promoted that server itself.
     Promoted,
 }
 
-/// The tenure of one master. `N` names a data node.
+/// The state since the last promotion. `N` identifies a data server.
 #[derive(Debug)]
 pub(crate) struct LastPromotion<N> {
     since: Time,
     origin: Origin,
     saved: u64,
     cut: Option<Cut<N>>,
-    /// Nodes that failed to become master, and when.
+    /// Servers whose promotion failed, and when.
     spared: Vec<(N, Time)>,
 }
 
 impl<N: Copy + Eq> LastPromotion<N> {
-    /// That of a master which is known from the start.
+    /// The state for a master that is known at startup.
     pub(crate) fn new(now: Time) -> Self {
         Self {
             since: now,
@@ -46,20 +49,23 @@ impl<N: Copy + Eq> LastPromotion<N> {
         }
     }
 
-    /// Another tenure begins, of the same node unless the role has `moved`; it is on disk once the sequence `saved` is durable.
+    /// Starts over after a promotion. `moved` is whether the master is a different server, and `saved` is the state
+    /// sequence number that records it.
     pub(crate) fn begin(&mut self, now: Time, origin: Origin, moved: bool, saved: u64) {
         (self.since, self.origin, self.saved, self.cut) = (now, origin, saved, None);
         self.spared.retain(|_| !moved);
     }
 
-    /// A node failed to take the master's place: it is not tried again at once.
+    /// Records a failed promotion, so that the server is not tried again at once.
     pub(crate) fn spare(&mut self, now: Time, node: N) {
         self.spared.retain(|(_, at)| now.since(*at) < UNFIT);
         self.spared.push((node, now));
     }
 
-    /// Whether a node that says this of itself is not to be promoted now. It may have obeyed after all, too late. One that failed
-    /// before the master went down is tried again: to wait costs more now than to try in vain.
+    /// Whether to skip this server because its promotion failed recently.
+    ///
+    /// It is not skipped if it has become a master after all. Nor is it if the failure predates the current outage,
+    /// because waiting then costs more than another failed attempt.
     pub(crate) fn is_spared(
         &self,
         now: Time,
@@ -77,7 +83,7 @@ impl<N: Copy + Eq> LastPromotion<N> {
         self.since
     }
 
-    /// The same, if the master has changed since this Duke began to watch the group.
+    /// Like [`Self::since`], but `None` if the master has not changed since this Duke began to monitor the group.
     pub(crate) fn switched(&self) -> Option<Time> {
         (self.origin != Origin::Configured).then_some(self.since)
     }
@@ -87,22 +93,22 @@ impl<N: Copy + Eq> LastPromotion<N> {
         self.origin == Origin::Promoted
     }
 
-    /// The sequence that must be durable before a client is told of the master.
+    /// The state sequence number that must be durable before clients are given this master.
     pub(crate) fn saved(&self) -> u64 {
         self.saved
     }
 
-    /// The master before made way, and its clients wait to be cut off.
+    /// Schedules the disconnection of the clients of a master that has stepped down.
     pub(crate) fn defer_cut(&mut self, now: Time, old: Old<N>) {
         self.cut = Some(Cut::new(now, old));
     }
 
-    /// The cut that is still to be made.
+    /// The pending disconnection, if any.
     pub(crate) fn cut(&self) -> Option<&Cut<N>> {
         self.cut.as_ref()
     }
 
-    /// Takes the cut that is still to be made, if it is the one that is meant.
+    /// Takes the pending disconnection if `is_meant` accepts its server.
     pub(crate) fn take_cut(&mut self, is_meant: impl FnOnce(&Old<N>) -> bool) -> Option<Cut<N>> {
         self.cut.take_if(|cut| is_meant(&cut.old))
     }

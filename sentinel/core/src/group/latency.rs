@@ -1,7 +1,7 @@
-//! How long a master may be silent, by how long it took to answer lately.
+//! Adapts the master's timeout to its recent response times.
 //!
-//! One that has always answered at once is missed sooner than one behind a network that loses packets, or one that stands
-//! still now and then. `down-after-milliseconds` is the most, and what a master gets of which nothing is known yet.
+//! A master that always replies at once is declared down sooner than one that stalls occasionally or is behind a lossy
+//! network. `down-after-milliseconds` is the upper limit, and also applies until the master has replied once.
 //!
 //! ```text
 //! time-out = down-after − a quarter of it, or 300 ms if that is more + four times the longest recent wait, at most down-after
@@ -9,38 +9,38 @@
 
 use std::time::Duration;
 
-/// Nothing is taken off a down-after of this length. A master that is cut off has stopped taking writes by then (its
-/// agent's lease), and TCP has sent a lost packet twice more.
+/// The timeout is never shortened below this. By then the agent's lease has stopped a partitioned master from accepting
+/// writes, and TCP has retransmitted a lost packet twice.
 const SHORTEST: Duration = Duration::from_millis(700);
 /// Silence counts from the next PING, up to 250 ms after a node is lost, and the election follows. With this head start, the failover
 /// ends within down-after. A client with the same timeout then finds the new master at its first retry.
 const HEAD_START: Duration = Duration::from_millis(300);
-/// How many times the longest recent wait is allowed for.
+/// The margin is this multiple of the longest recent response time.
 const FACTOR: u32 = 4;
-/// With each answer the margin loses this part of itself: half of it in eleven seconds, at four PINGs a second.
+/// Each reply reduces the margin by one part in this many. At four PINGs a second, it halves in eleven seconds.
 const DECAY: u32 = 64;
 
-/// How long a master took to answer lately.
+/// A master's recent response times.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Latency {
-    /// What is allowed beyond the shortest time-out; nothing until it has answered once.
+    /// The time added to the shortest timeout. `None` until the master has replied once.
     margin: Option<Duration>,
 }
 
 impl Latency {
-    /// Nothing that was seen of it counts any more.
+    /// Forgets all measurements.
     pub(crate) fn reset(&mut self) {
         self.margin = None;
     }
 
-    /// It showed life after it had been waited for so long.
+    /// Records that the master responded after `waited`.
     pub(crate) fn note(&mut self, waited: Duration, down_after: Duration) {
         let known = self.margin.unwrap_or_default();
         let remembered = known.saturating_sub(part(known, DECAY));
         self.margin = Some(remembered.max(waited.saturating_mul(FACTOR).min(down_after)));
     }
 
-    /// How long its silence may last if nothing else speaks for it.
+    /// How long the master may be silent, unless a [veto](super::veto) extends that.
     pub(crate) fn timeout(self, down_after: Duration) -> Duration {
         let head_start = part(down_after, 4).max(HEAD_START);
         let shortest = down_after.saturating_sub(head_start).max(SHORTEST);

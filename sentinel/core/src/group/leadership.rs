@@ -1,7 +1,10 @@
-//! When this Duke stands for election, for whom it votes, and what follows an attempt that came to nothing.
+//! Decides when this Duke stands for election, whether it grants a vote, and when it retries after a failed attempt.
 //!
-//! Decides that for both kinds of groups, which differ by their [`Pace`]. Whoever owns the group writes epochs and votes
-//! down, asks the other Dukes, and carries out what [`Leadership::poll`] gives.
+//! A Duke votes at most once per epoch, so each epoch has at most one leader. It also refuses to vote while it is about
+//! to promote a server itself, and does not stand if it could not complete a failover.
+//!
+//! Managed and standalone mode use the same rules at a different [`Pace`]. The caller persists epochs and votes, sends
+//! the vote requests, and carries out the steps from [`Leadership::poll`].
 
 use std::{fmt::Debug, time::Duration};
 
@@ -18,43 +21,44 @@ use crate::{
     time::Time,
 };
 
-/// The most that chance adds to a Duke's turn, in milliseconds.
+/// The maximum random delay before a candidacy, in milliseconds.
 const TURN_JITTER_MS: u64 = 10;
 
-/// How long the parts of an election take in a group.
+/// The election timeouts of a group.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Pace {
-    /// How long a candidate waits for votes in the first election. Twice as long in each one after it: a vote may take
-    /// longer than this to be durable.
+    /// How long a candidate waits for votes in its first election. It doubles after each lost one, because storing a
+    /// vote may take longer than this.
     pub(crate) election: Duration,
-    /// The same for a coordinated order: nobody is without a master meanwhile, and there is one election only.
+    /// The election timeout for a coordinated switchover. The group keeps its master meanwhile, and there is only one
+    /// election.
     pub(crate) coordination: Duration,
-    /// Both at most.
+    /// The upper limit for both election timeouts.
     pub(crate) election_max: Duration,
-    /// How long nodes may take at most to say how much they have, after elections in which they did not.
+    /// The upper limit for the time in which servers must report their offsets, which grows after failed attempts.
     pub(crate) selection_max: Duration,
-    /// How long who voted for another Duke waits for it before standing itself, growing likewise.
+    /// How long a Duke that voted for another waits before it stands itself. It doubles with each consecutive vote.
     pub(crate) voter: Duration,
-    /// The most that chance adds to that, in milliseconds.
+    /// The maximum random addition to `voter`, in milliseconds.
     pub(crate) voter_jitter_ms: u64,
-    /// The most that chance adds to the pause behind an election that was lost, in milliseconds.
+    /// The maximum random addition to the pause after a lost election, in milliseconds.
     pub(crate) retry_max_ms: u64,
 }
 
-/// What this Duke could expect of an election now.
+/// The facts that decide whether and when this Duke stands.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Prospect {
-    /// How many others go first.
+    /// How many other Dukes stand first.
     rank: u32,
-    /// The Duke that it voted for last is gone, and is not waited for.
+    /// The Duke that this one last voted for is gone, so it is not waited for.
     is_deserted: bool,
     obstacle: Option<&'static str>,
-    /// Everything up to this sequence is on disk.
+    /// The newest state sequence number that is on disk.
     durable: u64,
 }
 
 impl Prospect {
-    /// In a group whose master this Duke has found down since then, if it has.
+    /// `master_down` is when this Duke found the master down, if it has.
     pub(crate) fn of<N: Copy + Ord>(
         group: &GroupView<'_, N>,
         master_down: Option<Time>,
@@ -69,32 +73,32 @@ impl Prospect {
     }
 }
 
-/// What this Duke does about an election that has to be held.
+/// What this Duke does now about a needed election.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Turn {
-    /// Nothing yet.
+    /// It waits.
     Wait,
-    /// It stands.
+    /// It stands for election.
     Stand,
-    /// It cannot, which it has not told before: stock's event for the reason.
+    /// It cannot stand, for a new reason. The value is Redis Sentinel's event to publish.
     Hindered(&'static str),
 }
 
-/// Another member asks for this Duke's vote.
+/// Another member's request for this Duke's vote.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct VoteRequest {
     pub(crate) epoch: u64,
     /// The last epoch in which this Duke voted.
     pub(crate) voted: u64,
-    /// The oldest epoch in which a master may still be made.
+    /// The oldest epoch in which a server may still be promoted.
     pub(crate) oldest: u64,
 }
 
-/// The parts of a group that say who leads, at one moment. `N` names a data node.
+/// Borrows the parts of a group's state that an election changes. `N` identifies a data server.
 #[derive(Debug)]
 pub(crate) struct Leadership<'a, N> {
     pub(crate) now: Time,
-    /// The highest epoch on record in which somebody has stood in this group.
+    /// The highest recorded epoch in which any Duke of this group has stood.
     pub(crate) latest_epoch: u64,
     pub(crate) pace: Pace,
     pub(crate) ballot: &'a mut Ballot,
@@ -105,7 +109,8 @@ pub(crate) struct Leadership<'a, N> {
 }
 
 impl<N: Copy + Debug + Ord> Leadership<'_, N> {
-    /// Whether this Duke is to [take its turn](Self::take_turn) now, if an election `is_needed` and it `is_able` to stand.
+    /// Whether to call [`Self::take_turn`] now. Cancels a planned candidacy unless an election `is_needed` and this
+    /// Duke `is_able` to stand.
     pub(crate) fn is_called(&mut self, is_needed: bool, is_able: bool) -> bool {
         if !is_needed {
             self.ballot.rest();
@@ -115,7 +120,7 @@ impl<N: Copy + Debug + Ord> Leadership<'_, N> {
         is_needed && is_able && !self.master_change.is_on() && !self.is_early()
     }
 
-    /// Finds this Duke's turn, and says what it does if that has come.
+    /// Schedules this Duke's candidacy if necessary, and returns what it should do now.
     pub(crate) fn take_turn(&mut self, prospect: Prospect) -> Turn {
         if self.ballot.due().is_none() {
             let chance = self.random_below(TURN_JITTER_MS);
@@ -134,8 +139,8 @@ impl<N: Copy + Debug + Ord> Leadership<'_, N> {
                 Turn::Hindered(obstacle)
             }
             Some(_) => Turn::Wait,
-            // Its disk has yet to take its vote of the last election, if it ever does. The others are not asked for theirs
-            // again: they would wait for this Duke instead of standing themselves.
+            // Its vote from the last election is not on disk yet, and may never be. Requesting votes again would make
+            // the others wait for this Duke instead of standing themselves.
             None if prospect.durable < self.ballot.own_vote() => {
                 self.retry(false);
                 Turn::Wait
@@ -144,12 +149,12 @@ impl<N: Copy + Debug + Ord> Leadership<'_, N> {
         }
     }
 
-    /// The epoch of an attempt that begins now, if `highest` is the highest one in use.
+    /// The epoch for a new attempt, given the `highest` one in use.
     pub(crate) fn next_epoch(&self, highest: u64) -> u64 {
         highest.saturating_add(u64::from(!self.broken.is(Mutant::StandAgainInEpoch)))
     }
 
-    /// Stands in this epoch, in which the own vote is durable with the sequence `own`.
+    /// Starts a candidacy in `epoch`. `own` is the state sequence number that holds this Duke's vote for itself.
     pub(crate) fn stand(&mut self, cause: Cause, epoch: u64, own: u64) {
         let first = match cause {
             Cause::Outage | Cause::Order | Cause::Unfinished => self.pace.election,
@@ -163,14 +168,15 @@ impl<N: Copy + Debug + Ord> Leadership<'_, N> {
         self.master_change.select_within(selection);
     }
 
-    /// Whether a vote may be given: once in an epoch, and by nobody who is about to make a master.
+    /// Whether to grant a vote. A Duke votes once per epoch, and not while it is about to promote a server itself.
     pub(crate) fn may_vote(&mut self, request: VoteRequest) -> bool {
         self.ballot.heard_candidate(request.epoch);
         let is_unused = request.epoch > request.voted || self.broken.is(Mutant::VoteTwice);
         is_unused && request.epoch >= request.oldest && self.master_change.lets_others_lead()
     }
 
-    /// This Duke voted for another one: it gives up what has changed nothing yet, and gives that one its time.
+    /// Records a vote for another Duke. Abandons this Duke's own attempt if that has changed nothing yet, and waits for
+    /// the other.
     pub(crate) fn voted(&mut self) {
         self.master_change.stand_down();
         self.master_change.yield_to_another();
@@ -179,7 +185,7 @@ impl<N: Copy + Debug + Ord> Leadership<'_, N> {
         self.ballot.voted(self.now, self.pace.voter, chance);
     }
 
-    /// The next thing that the succession wants done.
+    /// The next step of the failover or switchover.
     pub(crate) fn poll(&mut self) -> Option<Step<N>> {
         self.take_setbacks();
         loop {
@@ -187,14 +193,14 @@ impl<N: Copy + Debug + Ord> Leadership<'_, N> {
             if matches!(step, Step::Publish(NOBODY_FIT, _)) {
                 self.ballot.note_obstacle(NOBODY_FIT);
             }
-            // Whoever stood since may be holding writes by now, and a server has but one pause. It ends by itself.
+            // A later leader may have paused writes by now, and a server has only one pause. Ours expires by itself.
             if !matches!(step, Step::Release { epoch, .. } if self.is_superseded(epoch)) {
                 return Some(step);
             }
         }
     }
 
-    /// Whether somebody has stood since this epoch, with this Duke's vote or without.
+    /// Whether any Duke has stood in an epoch after `epoch`, with or without this Duke's vote.
     fn is_superseded(&self, epoch: u64) -> bool {
         epoch < self.latest_epoch || !self.ballot.is_latest(epoch)
     }

@@ -1,34 +1,35 @@
-//! What must survive a crash, and the only way to change it.
+//! A wrapper for state that must survive a crash, which makes it hard to forget to save a change.
 //!
-//! Everybody may read it. Whoever changes it is given an [`Unsaved`], which has no other use than to be handed to whoever
-//! writes the state down: a change that nobody writes down does not pass the compiler's warnings.
+//! Reading is unrestricted. A change returns an [`Unsaved`] token, which the caller must pass to the code that persists
+//! the state. Ignoring the token causes a compiler warning. Only [`Ledger::note`] bypasses this, for data that may be
+//! lost.
 
 use std::ops::Deref;
 
-/// A state that must survive a crash.
+/// State that must survive a crash.
 #[derive(Debug)]
 pub(crate) struct Ledger<S>(S);
 
-/// The state was changed and is still to be written.
+/// A token for a change that has not been saved yet.
 #[derive(Debug)]
 #[must_use = "a change that is not written is forgotten in a crash"]
 pub(crate) struct Unsaved(());
 
 impl Unsaved {
-    /// This change and another one are written at once.
+    /// Combines two changes that are saved together.
     pub(crate) fn and(self, other: Self) -> Self {
         other.settle();
         self
     }
 
-    /// It is on its way to the disk, or turned out to be no change.
+    /// Consumes the token, because the state is being written or did not change after all.
     pub(crate) fn settle(self) {
         let Self(()) = self;
     }
 }
 
 impl<S> Ledger<S> {
-    /// What was kept, or the state of somebody new.
+    /// Wraps restored or initial state.
     pub(crate) fn new(kept: S) -> Self {
         Self(kept)
     }
@@ -39,12 +40,12 @@ impl<S> Ledger<S> {
         Unsaved(())
     }
 
-    /// The same of a change that the state may refuse, or has something to say of.
+    /// Like [`Self::change`], for a change that returns a result, such as a refusal.
     pub(crate) fn offer<T>(&mut self, change: impl FnOnce(&mut S) -> T) -> (T, Unsaved) {
         (change(&mut self.0), Unsaved(()))
     }
 
-    /// Takes note of what may be forgotten, because it will be heard again.
+    /// Makes a change that need not be saved, because the information will be received again.
     pub(crate) fn note<T>(&mut self, note: impl FnOnce(&mut S) -> T) -> T {
         note(&mut self.0)
     }

@@ -1,8 +1,10 @@
-//! Whether the other Dukes name the same master, by their hellos.
+//! Checks whether the other Dukes name the same master as this one, according to their hello messages.
 //!
-//! A Duke that is cut off from the others may see data nodes obey a leader it knows nothing of. So it gives orders in its
-//! master's name only with a majority's assent, and cuts the former master's clients off only when whoever they may ask names
-//! the new one. Decides both for both kinds of groups, which differ by their [`Trust`].
+//! A partitioned Duke may have missed a failover, and would undo it if it pointed servers at the master that it knows.
+//! It therefore reconfigures servers only while a majority agrees on that master. The old master's clients are
+//! disconnected once every reachable Duke names the new one, so that they are not sent back to the old address.
+//!
+//! Managed and standalone mode use the same rules with different [`Trust`] periods.
 
 use std::time::Duration;
 
@@ -12,44 +14,44 @@ use crate::{
     time::Time,
 };
 
-/// How long a Duke goes by what it knows of the master.
+/// How long a Duke relies on its knowledge of the master.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Trust {
-    /// How old another Duke's hello may be.
+    /// The maximum age of another Duke's hello.
     pub(crate) hello: Duration,
-    /// How long the Duke that promoted the master needs nobody's assent; nothing if it always does.
+    /// How long the Duke that promoted the master may act without agreement. `None` if it always needs agreement.
     pub(crate) leader: Option<Duration>,
 }
 
-/// What is known of another Duke's belief.
+/// What is known of another Duke's view of the master.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Belief<'a> {
     pub(crate) id: &'a str,
-    /// When it said its last hello, if that named our master and epoch.
+    /// When its last hello arrived, if that named our master and epoch.
     pub(crate) agreed: Option<Time>,
     pub(crate) is_down: bool,
-    /// Whether a connection to it stands.
+    /// Whether this Duke is connected to it.
     pub(crate) is_linked: bool,
 }
 
-/// What all Dukes say of this one's master, at one moment. `N` names a data node.
+/// A snapshot of which Dukes agree with this one about the master. `N` identifies a data server.
 #[derive(Debug)]
 pub(crate) struct MasterAgreement<'a, N> {
     pub(crate) now: Time,
-    /// This Duke's name.
+    /// This Duke's ID.
     pub(crate) id: &'a str,
     pub(crate) others: Vec<Belief<'a>>,
-    /// Who belongs, where that is told; else all that are known do.
+    /// The membership list in managed mode. Without one, every known Duke counts as a member.
     pub(crate) roster: Option<&'a Roster>,
     pub(crate) last_promotion: &'a LastPromotion<N>,
-    /// Everything up to this sequence is on disk.
+    /// The newest state sequence number that is on disk.
     pub(crate) durable: u64,
     pub(crate) trust: Trust,
     pub(crate) broken: Broken,
 }
 
 impl<N: Copy + Eq> MasterAgreement<'_, N> {
-    /// Whether orders in the master's name are right just now: a majority names it, or this Duke has only just made it.
+    /// Whether this Duke may point servers at its master: a majority names it, or this Duke has just promoted it.
     pub(crate) fn is_given(&self) -> bool {
         let is_within = |since: Time, span: Duration| self.now.since(since) <= span;
         let leads =
@@ -59,18 +61,18 @@ impl<N: Copy + Eq> MasterAgreement<'_, N> {
             || self.has_majority(|other| !other.is_down && other.agreed.is_some_and(is_recent))
     }
 
-    /// Whether a majority has named the master after this moment.
+    /// Whether a majority has named the master after `since`.
     pub(crate) fn is_given_since(&self, since: Time) -> bool {
         self.has_majority(|other| other.agreed.is_some_and(|at| at > since))
     }
 
-    /// Whether every Duke in reach tells clients of the master, this one included.
+    /// Whether every reachable Duke, including this one, gives this master to clients.
     pub(crate) fn is_unanimous(&self) -> bool {
         let mut in_reach = self.others.iter().filter(|it| it.is_linked && !it.is_down);
         self.durable >= self.last_promotion.saved() && in_reach.all(|other| other.agreed.is_some())
     }
 
-    /// Whether those that agree are a majority together with this Duke.
+    /// Whether this Duke and those for which `agrees` holds are a majority.
     fn has_majority(&self, agrees: impl Fn(&Belief<'_>) -> bool) -> bool {
         let agreeing = || self.others.iter().filter(|other| agrees(other));
         let counts = |name: &str| name == self.id || agreeing().any(|other| other.id == name);

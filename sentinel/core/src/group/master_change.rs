@@ -1,19 +1,22 @@
-//! Replacing the master, because it is lost or because somebody ordered it: how far that is, and what comes next.
+//! The state machine that changes the master, in a failover or a requested switchover.
 //!
 //! ```text
 //!            agreed down, own turn          majority
 //!   Idle ───────────────────────▶ Candidate ────────▶ Selecting ──────▶ Promoting ──────▶ Following ──▶ Idle
-//!    ▲ ▲   an order ───────────────────│──────────────▶ │  │ nobody fit    │ ▲ │ refused   (the master is another
-//!    │ └───────── no majority, or the master is back ───┘  │               │ │ │ or silent  one; replicas follow)
-//!    │                     ordered, and the master is alive └▶ HandingOver ┘ │ │
-//!    │                                                              │        └─┤ the old master gets its role back
+//!    ▲ ▲   a request ──────────────────│──────────────▶ │  │ none eligible │ ▲ │ refused   (the master has changed;
+//!    │ └───────── no majority, or the master is back ───┘  │               │ │ │ or silent  replicas are repointed)
+//!    │                   requested, and the master is alive └▶ HandingOver ┘ │ │
+//!    │                                                              │        └─┤ the old master is promoted again
 //!    └──────────────────────────────────────────────────────────────┴──────────┘
 //! ```
 //!
-//! Where replicas confirm clients' writes, they are set [aside](crate::info::aside) while a lost master's successor is selected.
+//! A leader first queries the servers, so that it selects from current offsets. In a switchover, the master is demoted
+//! before its replacement is promoted, and is promoted again if that fails. Where replicas confirm writes, they are
+//! [set aside](crate::info::aside) while a failed master's replacement is selected. A leader whose own process has
+//! stalled gives up, because another leader may have been elected meanwhile.
 //!
-//! Decides every step behind the election, in both kinds of groups. It sends nothing: whoever owns it carries out
-//! what [`MasterChange::poll`] gives, in order, and tells it what nodes answer. `N` names a data node.
+//! Managed and standalone mode share this state machine, which sends nothing itself. The caller carries out the steps
+//! from [`MasterChange::poll`] in order, and passes in the servers' replies. `N` identifies a data server.
 
 mod authorisation;
 pub(crate) mod cut;
@@ -42,92 +45,93 @@ use self::{
 };
 use crate::{group::choice::GroupView, time::Time};
 
-/// The event by which a leader tells that it looks for a successor.
+/// The event that a leader publishes when it starts to select a server.
 pub(crate) const SELECTS: &str = "+failover-state-select-slave";
-/// How long nodes may take to say how much they have, at first.
+/// How long servers may take to report their offsets in the first attempt.
 pub(crate) const SELECTION_PATIENCE: Duration = Duration::from_millis(200);
-/// How long a replica that lags is waited for after an order that need not be coordinated.
+/// How long an uncoordinated switchover waits for a lagging replica.
 pub(crate) const ORDER_PATIENCE: Duration = Duration::from_secs(5);
-/// How long a node may take to become master while a living one waits for it without its role.
+/// How long a promotion may take after the old master has stepped down.
 const HANDOVER_PATIENCE: Duration = Duration::from_millis(500);
-/// How long an old master may take to get in touch with the new one, where that is to be seen before anybody hears of
-/// it. Its clients' writes wait meanwhile.
+/// How long the old master may take to connect to the new one, if that must happen before the switchover is announced.
+/// Client writes wait meanwhile.
 const PROOF_PATIENCE: Duration = Duration::from_millis(500);
 
-/// On whose word a master is replaced.
+/// Why the master is being replaced.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub(crate) enum Cause {
-    /// Enough Dukes find it down.
+    /// A quorum of Dukes considers it down.
     #[default]
     Outage,
-    /// Somebody entitled asked for it.
+    /// An authorised client requested it.
     Order,
-    /// The same, and only if the master holds its clients' writes meanwhile, so that nothing is lost.
+    /// An authorised client requested a coordinated switchover, in which the master must pause writes so that none is
+    /// lost.
     Coordination,
-    /// The master is well, but replicas of it are still [aside](crate::info::aside), since an election that came to nothing.
+    /// The master is healthy, but an unfinished election has left replicas [set aside](crate::info::aside).
     Unfinished,
 }
 
-/// What is known of the order to become master.
+/// The progress of the promotion command.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum Answer {
-    /// It is under way.
+    /// The reply is outstanding.
     Awaited,
-    /// The node obeyed.
+    /// The server accepted the command.
     Obeyed,
-    /// The connection was lost before it answered: it may have obeyed, or never have heard.
+    /// The connection was lost before the reply. The server may or may not have run the command.
     Lost,
-    /// The node obeyed, and the old master is to follow it before anybody hears of it.
+    /// The server accepted the command, and the old master must connect to it before the change is announced.
     Proving,
 }
 
-/// How far a succession is on this Duke.
+/// The stage of the master change on this Duke.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 enum State<N> {
-    /// There is none.
+    /// No change is in progress.
     #[default]
     Idle,
     Candidate(Candidacy),
     Selecting(Selection<N>),
     HandingOver(HandOver<N>),
     Promoting(Promotion<N>),
-    /// The master is another one; its replicas are told until then.
+    /// The master has changed, and replicas are being repointed until this time.
     Following(Time),
 }
 
-/// Asking for votes. Elected or not, it does not lead before the notice is over.
+/// This Duke is requesting votes. Even if elected, it does not lead until the notice to clients has ended.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) struct Candidacy {
     pub(crate) epoch: u64,
-    /// The sequence with which the own vote is durable.
+    /// The state sequence number that holds this Duke's vote for itself.
     pub(crate) own: u64,
     notice: Notice,
     until: Time,
 }
 
-/// Elected, or ordered to lead; waiting for nodes to say how much they have, and until the epoch is durable: writes must
-/// not stand still while a disk is slow.
+/// This Duke leads, by election or on request, and waits for the servers' offsets. It also waits until the epoch is
+/// durable, so that a slow disk cannot prolong a pause of writes.
 #[derive(Clone, Debug, Eq, PartialEq)]
 struct Selection<N> {
     epoch: u64,
-    /// The sequence with which that is durable.
+    /// The state sequence number that holds the epoch.
     own: u64,
-    /// In each but the first one whoever has the group's data was set [aside](crate::info::aside) before.
+    /// Counts from 0. In every later round, the witnesses are [set aside](crate::info::aside) before they are queried.
     round: u32,
     asked: BTreeSet<N>,
-    /// When they were asked in the first round.
+    /// When the first round began.
     since: Time,
     until: Time,
 }
 
 impl<N> Selection<N> {
-    /// Waits for the nodes' answers until then.
+    /// Extends the wait for the servers' replies.
     fn extend(&mut self, until: Time) {
         self.until = until;
     }
 }
 
-/// The master lives, and is moved to the target as somebody ordered.
+/// A requested switchover from a running master to `target`.
 #[derive(Clone, Debug, Eq, PartialEq)]
 struct HandOver<N> {
     epoch: u64,
@@ -136,17 +140,17 @@ struct HandOver<N> {
     plan: Switchover,
 }
 
-/// A node, this process of it, was told to become master.
+/// `target`, whose run ID was `process`, has been told to become master.
 #[derive(Clone, Debug, Eq, PartialEq)]
 struct Promotion<N> {
     epoch: u64,
     target: N,
     process: String,
     answer: Answer,
-    /// The target answered that it has done nothing.
+    /// The target rejected the command.
     is_refused: bool,
     until: Time,
-    /// The old master that made way, and gets its role back if this comes to nothing.
+    /// The master that stepped down. It is promoted again if this promotion fails.
     old: Option<Old<N>>,
 }
 
@@ -155,33 +159,33 @@ impl<N> Promotion<N> {
         self.is_refused = true;
     }
 
-    /// The target answered that it has become master.
+    /// Records that the target has accepted the command.
     fn obeyed(&mut self) {
         self.answer = Answer::Obeyed;
     }
 
-    /// The connection to the target was lost, with any answer that was still to come.
+    /// Records that the connection to the target was lost, with any outstanding reply.
     fn link_lost(&mut self) {
         if self.answer == Answer::Awaited {
             self.answer = Answer::Lost;
         }
     }
 
-    /// The old master was told to follow the target, and is given time to do so.
+    /// Starts the wait for the old master to connect to the target.
     fn await_proof(&mut self, now: Time) {
         (self.answer, self.until) = (Answer::Proving, now.after(PROOF_PATIENCE));
     }
 }
 
-/// A succession as this Duke takes part in it.
+/// This Duke's part in a failover or switchover.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) struct MasterChange<N> {
-    /// Why there is one, or was the last.
+    /// The cause of the current or last master change.
     cause: Cause,
-    /// Whom a living master is to be moved to, if whoever ordered it said so.
+    /// The target of a switchover, if the request named one.
     aim: Option<N>,
     pub(crate) authorisation: Authorisation<N>,
-    /// How long nodes may take to say how much they have.
+    /// How long servers may take to report their offsets.
     selection: Duration,
     state: State<N>,
     steps: VecDeque<Step<N>>,
@@ -203,7 +207,7 @@ impl<N> Default for MasterChange<N> {
 }
 
 impl<N: Copy + Debug + Ord> MasterChange<N> {
-    /// Whether there is one.
+    /// Whether a master change is in progress.
     pub(crate) fn is_on(&self) -> bool {
         self.state != State::Idle
     }
@@ -212,7 +216,7 @@ impl<N: Copy + Debug + Ord> MasterChange<N> {
         self.cause
     }
 
-    /// Sentinel's word for it.
+    /// Redis Sentinel's name for the state, as in `failover-state`.
     pub(crate) fn word(&self) -> &'static str {
         match &self.state {
             State::Idle => "none",
@@ -227,7 +231,7 @@ impl<N: Copy + Debug + Ord> MasterChange<N> {
         }
     }
 
-    /// When something is to be done, if nothing is heard before.
+    /// When the current stage times out.
     pub(crate) fn deadline(&self) -> Option<Time> {
         match &self.state {
             State::Idle => None,
@@ -239,7 +243,7 @@ impl<N: Copy + Debug + Ord> MasterChange<N> {
         }
     }
 
-    /// The election in which this Duke stands.
+    /// This Duke's current candidacy.
     pub(crate) fn candidacy(&self) -> Option<Candidacy> {
         if let State::Candidate(it) = &self.state {
             Some(*it)
@@ -248,13 +252,13 @@ impl<N: Copy + Debug + Ord> MasterChange<N> {
         }
     }
 
-    /// The epoch in which the master is to be replaced, if that did not happen yet.
+    /// The epoch of the current attempt, until the master has changed.
     pub(crate) fn epoch(&self) -> Option<u64> {
         let stands = self.candidacy().map(|it| it.epoch);
         stands.or_else(|| self.leads().map(|(epoch, _)| epoch))
     }
 
-    /// The epoch in which this Duke leads, and whom it promotes once that is chosen.
+    /// The epoch in which this Duke leads, and the server to promote once it has been selected.
     pub(crate) fn leads(&self) -> Option<(u64, Option<N>)> {
         match &self.state {
             State::Idle | State::Candidate(_) | State::Following(_) => None,
@@ -264,17 +268,17 @@ impl<N: Copy + Debug + Ord> MasterChange<N> {
         }
     }
 
-    /// Whether this node was told to become master in an epoch after this one, and that is not over yet.
+    /// Whether this Duke is promoting `node` in an epoch later than `after`.
     pub(crate) fn promotes(&self, node: N, after: u64) -> bool {
         matches!(&self.state, State::Promoting(it) if it.epoch > after && it.target == node)
     }
 
-    /// Whom this Duke promotes, once that is chosen.
+    /// The server to promote, once it has been selected.
     pub(crate) fn target(&self) -> Option<N> {
         self.leads()?.1
     }
 
-    /// Whom a living master is being moved to.
+    /// The target of a switchover, until its promotion begins.
     pub(crate) fn heir(&self) -> Option<N> {
         if let State::HandingOver(it) = &self.state {
             Some(it.target)
@@ -283,14 +287,14 @@ impl<N: Copy + Debug + Ord> MasterChange<N> {
         }
     }
 
-    /// Whether clients' writes wait for what this node says of itself.
+    /// Whether client writes may be waiting for this server's next `INFO` reply.
     pub(crate) fn hurries(&self, node: N) -> bool {
         let proves = matches!(&self.state, State::Promoting(it)
             if it.answer == Answer::Proving && it.old.as_ref().is_some_and(|old| old.at == node));
         proves || self.heir() == Some(node)
     }
 
-    /// Until when replicas are told to follow the new master, if that is what goes on.
+    /// The deadline for repointing replicas, during that stage.
     pub(crate) fn following(&self) -> Option<Time> {
         if let State::Following(until) = self.state {
             Some(until)
@@ -299,7 +303,7 @@ impl<N: Copy + Debug + Ord> MasterChange<N> {
         }
     }
 
-    /// Whether an order to this node, given in this epoch, is still meant.
+    /// Whether a command sent to `node` in `epoch` still belongs to the current attempt.
     pub(crate) fn awaits(&self, node: N, epoch: u64) -> bool {
         match &self.state {
             State::HandingOver(it) => (it.epoch, it.master) == (epoch, node),
@@ -308,8 +312,8 @@ impl<N: Copy + Debug + Ord> MasterChange<N> {
         }
     }
 
-    /// Whether another Duke may be voted for. Whoever has had the master make way, or is about to promote, refuses:
-    /// two promotions at a time are never better than one.
+    /// Whether this Duke may vote for another. It refuses once it has demoted the master or is about to promote a
+    /// server, to avoid two concurrent promotions.
     pub(crate) fn lets_others_lead(&self) -> bool {
         match &self.state {
             State::Idle | State::Candidate(_) | State::Following(_) => true,
@@ -318,25 +322,25 @@ impl<N: Copy + Debug + Ord> MasterChange<N> {
         }
     }
 
-    /// Whether something was done to a node that has to be finished or undone.
+    /// Whether a server has been changed in a way that must be finished or undone.
     pub(crate) fn is_half_way(&self) -> bool {
         matches!(&self.state, State::HandingOver(it) if it.plan.may_hold() || it.plan.has_demoted())
             || matches!(self.state, State::Promoting(_))
     }
 
-    /// The next thing to do.
+    /// The next step to carry out.
     pub(crate) fn poll(&mut self) -> Option<Step<N>> {
         self.steps.pop_front()
     }
 
-    /// Something that the next attempt has to know.
+    /// Takes a failure that the next attempt must allow for.
     pub(crate) fn take_setback(&mut self) -> Option<Setback<N>> {
         self.setbacks.pop()
     }
 
-    // --- its beginning and its end ---
+    // --- starting and ending ---
 
-    /// Stands for election until then; the own vote is durable with sequence `own`.
+    /// Stands for election until `until`. `own` is the state sequence number that holds this Duke's vote for itself.
     pub(crate) fn stand(&mut self, cause: Cause, epoch: u64, own: u64, until: Time) {
         (self.cause, self.aim) = (cause, None);
         self.state = State::Candidate(Candidacy {
@@ -347,29 +351,29 @@ impl<N: Copy + Debug + Ord> MasterChange<N> {
         });
     }
 
-    /// Whoever ordered this wants this node to be master, and nobody else as long as the present one lives.
+    /// Sets the requested target. No other server is promoted while the master is running.
     pub(crate) fn aim_at(&mut self, node: Option<N>) {
         self.aim = node;
     }
 
-    /// The next votes are asked for this.
+    /// Sets what the next vote requests ask the voters to authorise.
     pub(crate) fn ask_for(&mut self, authorisation: Authorisation<N>) {
         self.authorisation = authorisation;
     }
 
-    /// Waits so long for nodes to say how much they have.
+    /// Sets how long servers may take to report their offsets.
     pub(crate) fn select_within(&mut self, patience: Duration) {
         self.selection = patience;
     }
 
-    /// Has a candidate give clients so much time, from when it can answer who ordered this.
+    /// Makes a candidate wait for `span` before it leads, counted from when it can reply to the request.
     pub(crate) fn give_notice(&mut self, span: Duration) {
         if let State::Candidate(it) = &mut self.state {
             it.notice = Notice::Owed(span);
         }
     }
 
-    /// Leads from now on: elected, or ordered to without an election.
+    /// Starts to lead, after an election or on a request that needs none.
     pub(crate) fn lead(
         &mut self,
         now: Time,
@@ -383,31 +387,31 @@ impl<N: Copy + Debug + Ord> MasterChange<N> {
         self.ask_all(now, group, (epoch, own, 0));
     }
 
-    /// A node said how much it has, or will not.
+    /// Stops waiting for a server, because it has reported its offset or never will.
     pub(crate) fn heard(&mut self, node: N) {
         if let State::Selecting(it) = &mut self.state {
             it.asked.remove(&node);
         }
     }
 
-    /// Goes on until then with telling the replicas whom to follow.
+    /// Enters the stage in which replicas are repointed, until `until`.
     pub(crate) fn follow(&mut self, until: Time) {
         self.state = State::Following(until);
     }
 
-    /// There is nothing left to do; nothing is undone.
+    /// Ends the master change without undoing anything.
     pub(crate) fn end(&mut self) {
         self.state = State::Idle;
     }
 
-    /// This Duke voted for another one: it does not stand any more.
+    /// Ends this Duke's candidacy, because it has voted for another.
     pub(crate) fn stand_down(&mut self) {
         if self.candidacy().is_some() {
             self.state = State::Idle;
         }
     }
 
-    /// Another Duke leads, or is about to: gives up what has changed nothing yet.
+    /// Abandons the attempt if it has changed nothing yet, because another Duke leads or is about to.
     pub(crate) fn yield_to_another(&mut self) {
         let gives_up = match &self.state {
             State::Candidate(_) | State::Selecting(_) => true,
@@ -419,17 +423,17 @@ impl<N: Copy + Debug + Ord> MasterChange<N> {
         }
     }
 
-    /// Another Duke's master is at least as new as the one that this Duke was about to make.
+    /// Abandons the attempt, because another Duke announced a master whose epoch is at least as high.
     pub(crate) fn outdone(&mut self) {
         self.give_up(Why::Lapse);
     }
 
-    /// Somebody made `by` the master, perhaps this Duke.
+    /// Ends the attempt, because this or another Duke has promoted `by`.
     pub(crate) fn superseded(&mut self, by: Option<N>) {
         self.leave(by);
     }
 
-    /// Ends without a new master.
+    /// Ends the attempt without a new master, and schedules another.
     fn give_up(&mut self, why: Why) {
         if !self.is_on() {
             return;
@@ -447,8 +451,10 @@ impl<N: Copy + Debug + Ord> MasterChange<N> {
         self.retry(false);
     }
 
-    /// Ends. Clients' writes go on, and orders that are not obeyed yet, or were given in the name of another master
-    /// than `by`, must not arrive any more: not even the one to `by`, which might come when yet another is master.
+    /// Ends the attempt, lifts any pause of writes, and withdraws role changes that may still be in flight.
+    ///
+    /// Only a completed promotion of the new master `by` needs no withdrawal. An unanswered one is withdrawn too,
+    /// because it might arrive after yet another server has become master.
     fn leave(&mut self, by: Option<N>) {
         match std::mem::take(&mut self.state) {
             State::HandingOver(it) => {
@@ -469,7 +475,7 @@ impl<N: Copy + Debug + Ord> MasterChange<N> {
         }
     }
 
-    /// Ends with nothing to undo, and asks for another attempt.
+    /// Ends the attempt with nothing to undo, and asks for another.
     fn retry(&mut self, retries_soon: bool) {
         self.end();
         self.setbacks.push(Setback::Failed { retries_soon });
@@ -483,7 +489,7 @@ impl<N: Copy + Debug + Ord> MasterChange<N> {
         self.state = state;
     }
 
-    /// Has the owner carry out these steps, in order.
+    /// Queues steps for the caller to carry out in order.
     fn request(&mut self, steps: impl IntoIterator<Item = Step<N>>) {
         self.steps.extend(steps);
     }

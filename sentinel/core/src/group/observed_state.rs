@@ -1,32 +1,37 @@
-//! What this Duke saw of a node's place in the group: of its data, and of the master's hold on its role.
+//! Tracks what this Duke has observed of each server over time: whether its data is a complete copy, and whether the
+//! master still has its role.
+//!
+//! One `INFO` reply cannot show that a server has restarted with old data, or that it used to be the master. A failover
+//! needs both facts to avoid promoting outdated data. It must also tell a master that a leader demoted, which still has
+//! all its data, from one that restarted.
 
 use crate::{info::Role, time::Time};
 
-/// What was seen of a node's data set.
+/// What this Duke has observed of a server's data set. The table gives the state after each event.
 ///
-/// | before | it was started anew | it is in touch with the master | another one becomes master | it becomes master |
+/// | Before | It restarts | It syncs with the master | Another server is promoted | It is promoted |
 /// |---|---|---|---|---|
 /// | `Unseen` | `Stale` | `Whole` | `Unseen` | `Unseen` |
 /// | `Stale` | `Stale` | `Whole` | `Stale` | `Unseen` |
 /// | `Whole` | `Stale` | `Whole` | `Whole` | `Unseen` |
 /// | `Former` | `Former` | `Whole` | `Former` | `Unseen` |
-/// | the master's own | | | `Former` | `Unseen` |
+/// | The master, in any state | | | `Former` | `Unseen` |
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub(crate) enum DataState {
-    /// Neither its start nor that it was in touch with the group's master.
+    /// This Duke has seen it neither restart nor sync with the group's master.
     #[default]
     Unseen,
-    /// Its process was started anew, and was not in touch since: it has what its disk had, which may be older.
+    /// It has restarted and not synced since. It has the data from its disk, which may be old.
     Stale,
-    /// This process of it was in touch with the group's master: it has had a whole copy.
+    /// Its current process has synced with the group's master, so it has had a complete copy.
     Whole,
-    /// It was master before the present one, and was not in touch since: it may have writes that nobody else has, and
-    /// lacks its successor's.
+    /// It is a former master that has not synced since. It lacks its successor's writes, and may have some that no
+    /// other server has.
     Former,
 }
 
 impl DataState {
-    /// Its process is another one than before.
+    /// Records that the server has restarted.
     pub(crate) fn start(&mut self) {
         if *self != Self::Former {
             *self = Self::Stale;
@@ -34,26 +39,27 @@ impl DataState {
     }
 }
 
-/// How the present master holds its role.
+/// Whether the current master still has its role.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub(crate) enum MasterRole {
-    /// For all that is known it is master.
+    /// It is still a master, as far as is known.
     #[default]
     Holds,
-    /// The very same process follows nothing since then: nobody but a leader has it do so. It has all it had.
+    /// The same process has been a replica without a master since this time. Only a leader causes that, and the server
+    /// still has all its data.
     MadeWay(Time),
-    /// It restarted, or became a replica by itself: whatever it has now is not what it had.
+    /// It has restarted, or has become a replica for another reason. Its data may have changed.
     Lost,
 }
 
-/// Whom the master says that it follows.
+/// What the current master reports that it replicates from.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Follows {
-    /// It is master, as far as it said.
+    /// It has not reported being a replica.
     Nobody,
-    /// Nothing, as every server does that starts, or makes way.
+    /// The placeholder address, which a server has after it starts or steps down.
     Nothing,
-    /// Nothing, because a leader set it aside: it had all that it confirmed.
+    /// The address with which a leader set it aside. It had every confirmed write at that time.
     NothingByOrder,
     /// Another server.
     Another,
@@ -70,19 +76,19 @@ impl Follows {
     }
 }
 
-/// Which process answers at the master's address.
+/// Which process responds at the master's address.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Process {
-    /// The one that was master.
+    /// The process that was the master.
     Same,
-    /// Another one.
+    /// A different process.
     Other,
-    /// Nobody said which one was master.
+    /// The master's run ID was never known.
     Unknown,
 }
 
 impl MasterRole {
-    /// The master said what it is.
+    /// Updates the state from the master's `INFO`.
     pub(crate) fn told(&mut self, now: Time, process: Process, follows: Follows) {
         *self = match (*self, process, follows) {
             (Self::Lost, _, _)
@@ -95,7 +101,7 @@ impl MasterRole {
         };
     }
 
-    /// The process that answers at the master's address counts as the master from now on.
+    /// Treats the process at the master's address as the master from now on.
     pub(crate) fn reset(&mut self) {
         *self = Self::Holds;
     }
@@ -104,7 +110,7 @@ impl MasterRole {
         self == Self::Lost
     }
 
-    /// Since when it makes way, if it does.
+    /// When the master stepped down, if it has.
     pub(crate) fn made_way(self) -> Option<Time> {
         match self {
             Self::MadeWay(since) => Some(since),

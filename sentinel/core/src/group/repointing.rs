@@ -1,7 +1,10 @@
-//! Keeps replicas and former masters where they belong: which nodes are told now to follow the master.
+//! Decides when to repoint replicas and former masters that do not replicate from the current master.
 //!
-//! A node may have been told otherwise by a leader whom this Duke has not heard of yet, so each is left alone for a while, by
-//! what it does instead. Decides that for both kinds of groups, which differ by their [`Patience`].
+//! A leader that this Duke has not heard of yet may have reconfigured such a server on purpose. Each server is
+//! therefore left alone for a grace period, which depends on what it does instead. Replicas that may be serving reads
+//! and need a full sync are repointed only a few at a time.
+//!
+//! Managed and standalone mode use the same rules with different [`Patience`] periods.
 
 use std::time::Duration;
 
@@ -11,26 +14,27 @@ use crate::{
     mutation::{Broken, Mutant},
 };
 
-/// What a node does that does not follow the master.
+/// What a server does instead of replicating from the master.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Course {
-    /// It was master before the present one: every write that it takes is lost.
+    /// It is a former master. Every write that it accepts will be lost.
     Former,
-    /// It follows nothing.
+    /// It is a replica without a master.
     Idle,
-    /// It takes writes.
+    /// It is a master.
     Master,
-    /// It follows a former master.
+    /// It replicates from a former master.
     Late,
-    /// It follows somebody else.
+    /// It replicates from some other server.
     Elsewhere,
 }
 
 impl Course {
-    /// That of a node which says `info` of itself, beside what the `master` said last.
+    /// Classifies a server from its `info` and the `master`'s last `INFO`.
     ///
-    /// A former master that goes on from the present one's history was in sync unnoticed, and has been promoted again: the
-    /// master may have made way for it since it was last heard.
+    /// A former master that continues the current master's history must have resynced unnoticed and been promoted
+    /// again. It is not treated as a former master, because the current one may have stepped down for it since its last
+    /// reply.
     pub(crate) fn of(
         info: &Info,
         data_state: DataState,
@@ -48,17 +52,17 @@ impl Course {
         }
     }
 
-    /// Whether clients may read from it as from a replica: not all of these are to copy the master's data at one time.
+    /// Whether clients may be reading from it as a replica. Such servers should not all do a full sync at once.
     fn serves_readers(self) -> bool {
         matches!(self, Self::Late | Self::Elsewhere)
     }
 }
 
-/// How long a node is left alone on each [`Course`].
+/// The grace period for each [`Course`].
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Patience {
     pub(crate) former: Duration,
-    /// Also for one that is late.
+    /// Also applies to [`Course::Late`].
     pub(crate) idle: Duration,
     pub(crate) master: Duration,
     pub(crate) elsewhere: Duration,
@@ -75,20 +79,20 @@ impl Patience {
     }
 }
 
-/// A node that does not follow the master, and may be given an order.
+/// A server that does not replicate from the master and can be reconfigured.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Stray<N> {
     pub(crate) node: N,
     pub(crate) course: Course,
     pub(crate) takes_writes: bool,
-    /// Whether the master can go on from where its data ends, as long as its backlog reaches that far: to wait makes a copy likelier.
+    /// Whether it can do a partial resync while the master's backlog lasts. Waiting makes a full sync more likely.
     pub(crate) continues: bool,
-    /// For how long it has been seen so.
+    /// How long it has been observed in this state.
     pub(crate) seen_for: Duration,
 }
 
-/// Those that are told now, while so many `places` are free for replicas to get the master's data; each with stock's event
-/// for that.
+/// The servers to repoint now, each with Redis Sentinel's event. `places` is how many more replicas that serve reads
+/// may start a full sync.
 pub(crate) fn due<N>(
     strays: impl Iterator<Item = Stray<N>>,
     patience: Patience,

@@ -1,49 +1,53 @@
-//! Two masters of one epoch, and which of them a Duke goes by.
+//! Resolves the conflict when Dukes name two different masters for the same epoch.
 //!
-//! Votes never make two. A roster that reached only some Dukes can, or two orders that need no election: `DUKE SEED`, or
-//! `SENTINEL FAILOVER` in an open group. No hello says which is the newer. A Duke does not confirm a master that it does not
-//! name, so nobody gives orders for a minority meanwhile; in an open group only for as long as stock waits with them.
+//! Elections never cause this. A membership change that reached only some Dukes can, and so can two commands that need
+//! no election: `DUKE SEED`, or `SENTINEL FAILOVER` in standalone mode. Hello messages cannot show which master is
+//! newer, so a Duke adopts the one that a majority names. Standalone mode also breaks the [`Deadlock`] in which a
+//! Duke's own master is down.
+//!
+//! Until then, a Duke in the minority lacks the agreement that it needs to repoint servers. In standalone mode that
+//! holds it back only for as long as Redis Sentinel would wait.
 
-/// A master that others name in the epoch of this Duke's own.
+/// A different master that other Dukes name for the epoch of this Duke's master.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Rival {
-    /// How many other Dukes have named it lately.
+    /// How many other Dukes have named it recently.
     pub(crate) named_by: usize,
-    /// How many Dukes are a majority.
+    /// How many Dukes form a majority.
     pub(crate) majority: usize,
-    /// Nothing in a closed group: without a majority the next election or generation decides there.
+    /// Always `None` in managed mode, where the next election or bootstrap decides if there is no majority.
     pub(crate) deadlock: Option<Deadlock>,
 }
 
-/// The own master is down, and this Duke would stand for elections that nobody else sees a reason for.
+/// This Duke's master is down, but the Dukes that name the rival see no reason for an election.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Deadlock {
     pub(crate) condition: Condition,
-    /// Whether the rival's address comes before that of the own master.
+    /// Whether the rival's address sorts before that of this Duke's master.
     pub(crate) is_first: bool,
-    /// How many other Dukes have lately named a master of this epoch, whichever.
+    /// How many other Dukes have recently named any master for this epoch.
     pub(crate) heard: usize,
-    /// How many of those have named the own master.
+    /// How many of those have named this Duke's master.
     pub(crate) allies: usize,
-    /// The own master has been down for longer than failover-timeout.
+    /// This Duke's master has been down for longer than `failover-timeout`.
     pub(crate) is_overdue: bool,
 }
 
-/// What is seen of the rival of a master that is down.
+/// The observed state of the rival while this Duke's master is down.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Condition {
-    /// Both say that they are replicas: each was made the other's.
+    /// Both servers are replicas, because each was told to replicate from the other.
     Demoted,
-    /// The own master follows it.
+    /// This Duke's master replicates from the rival.
     Followed,
-    /// It answers.
+    /// The rival responds.
     Up,
-    /// It is down, too, or not known.
+    /// The rival is down too, or unknown.
     Down,
 }
 
 impl Rival {
-    /// Whether this Duke gives its own master up for it.
+    /// Whether this Duke adopts the rival in place of its own master.
     pub(crate) fn prevails(self) -> bool {
         let has_majority = self.named_by >= self.majority;
         let Some(Deadlock {
@@ -57,10 +61,11 @@ impl Rival {
             return has_majority;
         };
         let suffice = |others: usize| others.saturating_add(1) >= self.majority;
-        // With Dukes lost, those that are left may be a majority only if they all go to one side.
+        // If some Dukes are lost, the rest may reach a majority only by all taking the same side.
         let could_have =
             suffice(self.named_by) || (is_overdue && suffice(heard) && !suffice(allies));
-        // Where neither is of use they must not be exchanged for ever: all go to the first, find it down together, and elect.
+        // If neither master is usable, the Dukes must not swap them forever. All adopt the one that sorts first, agree
+        // that it is down, and hold an election.
         match condition {
             Condition::Demoted => is_first,
             Condition::Followed => true,

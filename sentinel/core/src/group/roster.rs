@@ -1,21 +1,22 @@
-//! Who belongs to a closed group: its Dukes and its data nodes. Nothing else writes these lists.
+//! The membership of a managed group: its Dukes and its data servers. Only this module changes the two lists.
 //!
-//! The operator changes them, and may do so twice, late or half. Two Dukes that lead in one epoch are impossible
-//! all the same, because the list of Dukes has a *version*, and of each list a Duke's file holds just one:
+//! The operator's updates may arrive twice, late, or at only some Dukes. Two Dukes must still never lead in the same
+//! epoch. The list of Dukes therefore has a *version*, each Duke stores one version at a time, and four rules apply:
 //!
-//! 1. A version is *in force* once a majority of the Dukes of the version before hold it. These elect nobody by the
-//!    older one any more, and nobody can be elected by another successor of it.
-//! 2. A Duke takes a version only if the one before is known to be in force: it holds that itself, or somebody who has
-//!    taken the offered one says so. It leaves a version that is not in force only for one that is.
-//! 3. Whoever learns that a version is in force takes the highest epoch of those who say so: in all epochs up to
-//!    that somebody may have been elected by an older version.
-//! 4. Only who holds a version in force stands for election, and a vote counts only between holders of the same.
+//! 1. A version is *committed* (`in_force` in the code) once a majority of the previous version's Dukes hold it. They
+//!    no longer vote under the older version, so neither that nor a competing successor can elect a leader.
+//! 2. A Duke accepts a version only if the previous one is known to be committed: either it holds that one itself, or a
+//!    Duke that has accepted the new one reports so. It leaves an uncommitted version only for one that is committed.
+//! 3. A Duke that learns that a version is committed adopts the highest epoch of the Dukes that report it. An older
+//!    version may have elected a leader in any epoch up to that one.
+//! 4. Only a holder of a committed version stands for election, and votes count only between holders of the same
+//!    version.
 //!
-//! So any number of Dukes may come and go in one step. A version is named by its number, by the generation of the
-//! group, and by the names on the list: two operators may give one number to two lists.
+//! Any number of Dukes can thus join and leave in one step. A version consists of the bootstrap generation, a number
+//! and a hash of the members' IDs, because two operators may give the same number to different lists.
 //!
-//! Data nodes elect nobody, and come and go in the midst of failovers: their list has a number of its own, the
-//! newest is taken at once, and votes do not depend on it.
+//! Data servers do not vote, and may join or leave during a failover. Their list has its own number, a newer list is
+//! accepted at once, and votes do not depend on it.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -31,28 +32,28 @@ use super::slots::Assignment;
 #[cfg(test)]
 mod tests;
 
-/// Dukes by name, and where they listen.
+/// The address of each Duke, by its ID.
 pub type Members = BTreeMap<String, SocketAddr>;
 
-/// Of so many others it is remembered what they said last.
+/// The number of stored reports at which those of non-members are dropped.
 const SAID_MAX: usize = 256;
 
-/// One list of Dukes.
+/// Identifies one list of Dukes.
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub struct Version {
-    /// Of the group, in which it was made.
+    /// The bootstrap generation in which the list was created.
     pub generation: u64,
-    /// How many lists of this generation there were, itself included.
+    /// The list's number within its generation, from 1.
     pub number: u64,
-    /// Of the names on it.
+    /// A hash of the members' IDs.
     names: u64,
 }
 
 impl Version {
-    /// That of a list.
+    /// The version of a list with these members.
     #[must_use]
     pub fn of(generation: u64, number: u64, members: &Members) -> Self {
-        // FNV-1a: the same for every Duke, whatever it was built with.
+        // FNV-1a gives the same hash on every Duke, whichever compiler built it.
         let step = |hash: u64, byte: u8| (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
         let bytes = members.keys().flat_map(|name| name.bytes().chain([0]));
         let names = bytes.fold(0xcbf2_9ce4_8422_2325, step);
@@ -63,7 +64,7 @@ impl Version {
         }
     }
 
-    /// Whether it was made before another one.
+    /// Whether this version is older than `other`.
     #[must_use]
     pub fn is_before(self, other: Self) -> bool {
         self.place() < other.place()
@@ -98,25 +99,25 @@ impl FromStr for Version {
     }
 }
 
-/// What a Duke with memory says of the lists it holds.
+/// What a Duke that has election state reports about its membership list.
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
 pub(crate) struct RosterReport {
-    /// The one it votes by.
+    /// The version under which it votes.
     pub(crate) holds: Version,
-    /// The newest one that it knows to be in force: the same, or the one before.
+    /// The newest version that it knows to be committed: `holds`, or the one before.
     pub(crate) in_force: Version,
-    /// The highest epoch it has heard of.
+    /// The highest epoch that it knows.
     pub(crate) epoch: u64,
 }
 
-/// Why a list is not taken.
+/// Why an offered list is rejected. Each variant carries the version that this Duke holds.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Refusal {
-    /// This one, a newer one or another one of its number, is held.
+    /// The held version is newer, or is a different list with the same number.
     Stale(Version),
-    /// It cannot be said yet whether this one, which is held, is in force.
+    /// The held version is not known to be committed yet.
     Early(Version),
-    /// Nobody has said yet that the offered one is in force, and it does not follow the one that is held.
+    /// The offered version does not directly follow the held one, and no other Duke has vouched for it yet.
     Unproven(Version),
 }
 
@@ -136,31 +137,32 @@ impl fmt::Display for Refusal {
     }
 }
 
-/// The lists of one Duke.
+/// One Duke's copy of the membership lists.
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
 pub struct Roster {
     version: Version,
     members: Members,
-    /// The version before and its Dukes, until this one is known to be in force.
+    /// The previous version and its Dukes, until the current one is known to be committed.
     former: Option<(Version, Members)>,
-    /// How many Dukes must find the master down.
+    /// How many Dukes must agree that the master is down.
     quorum: u32,
-    /// Where this Duke listened when it still belonged to the group. It goes on saying hello from there: rule 1 may need its word.
+    /// This Duke's address before it was removed. It keeps sending hellos with that address, because rule 1 may need
+    /// its report.
     left: Option<SocketAddr>,
     nodes_version: u64,
     nodes: BTreeSet<SocketAddr>,
-    /// How clients reach these nodes, and how many of them confirm a write.
+    /// How clients reach the data servers, and how many replicas confirm a write.
     gate: Gate,
     /// What clients receive in place of IP addresses.
     hostnames: Hostnames,
     /// The slots of a shard, which have a version of their own.
     assignment: Assignment,
-    /// What other Dukes said last, on the list or not.
+    /// The latest report of each other Duke, including non-members.
     said: BTreeMap<String, RosterReport>,
 }
 
 impl Roster {
-    // --- what it says ---
+    // --- queries ---
 
     /// The Dukes.
     #[must_use]
@@ -168,7 +170,7 @@ impl Roster {
         &self.members
     }
 
-    /// The data nodes of record.
+    /// The listed data servers.
     #[must_use]
     pub fn nodes(&self) -> &BTreeSet<SocketAddr> {
         &self.nodes
@@ -180,7 +182,7 @@ impl Roster {
         self.version
     }
 
-    /// The number of the list of data nodes.
+    /// The version of the list of data servers.
     #[must_use]
     pub fn nodes_version(&self) -> u64 {
         self.nodes_version
@@ -190,27 +192,27 @@ impl Roster {
         &self.assignment
     }
 
-    /// How many Dukes must find the master down; 0 if that was not told.
+    /// How many Dukes must agree that the master is down, or 0 if that has not been set.
     #[must_use]
     pub fn quorum(&self) -> u32 {
         self.quorum
     }
 
-    /// Whether this version is known to be in force.
+    /// Whether the current version is known to be committed.
     #[must_use]
     pub fn is_in_force(&self) -> bool {
         self.former.is_none() && !self.members.is_empty()
     }
 
-    /// The Dukes of which a majority is needed for anything to go on: those of the version before, until this one is
-    /// known to be in force. Nobody, if this Duke never held that.
+    /// The Dukes of which a majority is needed for progress. Until the current version is known to be committed, these
+    /// are the previous version's. Empty if this Duke never held that version.
     #[must_use]
     pub fn electors(&self) -> &Members {
         let former = self.former.as_ref();
         former.map_or(&self.members, |(_, members)| members)
     }
 
-    /// The version before and its Dukes, if this one is not known to be in force and they are known.
+    /// The previous version and its Dukes, if they are known and the current version is not known to be committed.
     #[must_use]
     pub fn former(&self) -> Option<(Version, &Members)> {
         let former = self.former.as_ref();
@@ -224,27 +226,28 @@ impl Roster {
         majority(&self.members)
     }
 
-    /// Where a Duke listens, or listened when it still belonged to the group.
+    /// A Duke's address. Falls back to this Duke's own address from before its removal.
     pub(crate) fn address_of(&self, own: &str) -> Option<SocketAddr> {
         let listed = self.company().find(|(name, _)| *name == own);
         listed.map(|(_, address)| *address).or(self.left)
     }
 
-    /// The Dukes with whom this one is to be in touch: until it is known that a new version is in force those of the
-    /// one before, too.
+    /// The Dukes to stay connected to. They include the previous version's until the current one is known to be
+    /// committed.
     pub(crate) fn company(&self) -> impl Iterator<Item = (&String, &SocketAddr)> {
         let former = self.former.iter().flat_map(|(_, members)| members);
         let former = former.filter(|(name, _)| !self.members.contains_key(*name));
         self.members.iter().chain(former)
     }
 
-    /// Whether another Duke said last that it holds this version.
+    /// Whether another Duke last reported that it holds the current version.
     pub(crate) fn is_held_by(&self, name: &str) -> bool {
         let report = self.said.get(name);
         report.is_some_and(|report| report.holds == self.version)
     }
 
-    /// Whether the Dukes that agree are a majority, also of those that may still elect by the version before.
+    /// Whether the Dukes that agree are a majority of the current version and, until that is committed, of the previous
+    /// one.
     pub(crate) fn carries(&self, agrees: impl Fn(&str) -> bool) -> bool {
         let counts = |members: &Members| {
             let all = members.keys().filter(|name| agrees(name));
@@ -254,7 +257,7 @@ impl Roster {
         counts(&self.members) && former.is_none_or(|(_, members)| counts(members))
     }
 
-    /// What this Duke, which has heard of `epoch`, says of it.
+    /// This Duke's report. `epoch` is the highest epoch that it knows.
     pub(crate) fn report(&self, epoch: u64) -> RosterReport {
         let former = self.former.as_ref();
         RosterReport {
@@ -269,17 +272,19 @@ impl Roster {
         self.is_in_force() && self.may_vote(own, generation, self.version)
     }
 
-    /// Whether this Duke may vote in this generation for one that holds `theirs`.
+    /// Whether this Duke may vote in this generation for a candidate that holds version `theirs`.
     pub(crate) fn may_vote(&self, own: &str, generation: u64, theirs: Version) -> bool {
         let belongs = self.members.contains_key(own) && self.version.generation == generation;
         belongs && theirs == self.version
     }
 
-    // --- what changes it ---
+    // --- changes ---
 
-    /// Takes a list of Dukes that the operator offers; gives the epoch up to which it votes for nobody any more, or
-    /// nothing if it is the one that is held. Whoever has no memory has never voted, and takes any: also an older one than
-    /// it holds, which may be that of an operator who did not know better.
+    /// Accepts a list of Dukes from the operator, if rule 2 allows it. Returns the epoch up to which this Duke must no
+    /// longer vote, or `None` if nothing has changed.
+    ///
+    /// A Duke without election state (`memory`) has never voted, so it accepts any version. That includes an older one,
+    /// because its current list may have come from an operator with outdated information.
     pub(crate) fn take(
         &mut self,
         own: &str,
@@ -304,7 +309,7 @@ impl Roster {
         } else if follows && self.is_in_force() {
             (Some((self.version, self.members.clone())), 0)
         } else if let Some(report) = self.holder(version, listed) {
-            // Its Dukes are not known: others find out whether the offered one is in force.
+            // The previous version's Dukes are unknown, so others must establish that the offered one is committed.
             (Some((report.in_force, Members::new())), report.epoch)
         } else if follows {
             return Err(Refusal::Early(self.version));
@@ -317,33 +322,32 @@ impl Roster {
         Ok(Some(epoch))
     }
 
-    /// The epoch of one of these who says that a version is in force, if anybody does.
+    /// The highest epoch among the Dukes that `counts` accepts and that report `version` as committed.
     fn proof(&self, version: Version, counts: impl Fn(&str) -> bool) -> Option<u64> {
         let reports = self.said.iter().filter(|(name, _)| counts(name));
         let knows = reports.filter(|(_, report)| report.in_force == version);
         knows.map(|(_, report)| report.epoch).max()
     }
 
-    /// What one of these says who holds a version.
+    /// The report of a Duke that `counts` accepts and that holds `version`.
     fn holder(&self, version: Version, counts: impl Fn(&str) -> bool) -> Option<RosterReport> {
         let mut reports = self.said.iter().filter(|(name, _)| counts(name));
         let holds = reports.find(|(_, report)| report.holds == version);
         holds.map(|(_, report)| *report)
     }
 
-    /// Another Duke that knows the group's password says which lists it holds. Whoever is on no list of ours may be on
-    /// the next one.
+    /// Records an authenticated Duke's report. Non-members are recorded too, because they may be on the next list.
     pub(crate) fn hear(&mut self, name: &str, report: RosterReport) {
         if self.said.len() >= SAID_MAX && !self.said.contains_key(name) {
-            // Many have come and gone. Whoever lives says it again within a second.
+            // Many Dukes have come and gone. Those that still run report again within a second.
             let company: BTreeSet<String> = self.company().map(|(name, _)| name.clone()).collect();
             self.said.retain(|name, _| company.contains(name));
         }
         self.said.insert(name.to_owned(), report);
     }
 
-    /// Whether it turns out now that this version is in force: gives the epoch up to which somebody may have been
-    /// elected by an older one.
+    /// Marks the current version as committed if the reports now show that. Returns the epoch up to which an older
+    /// version may have elected a leader.
     pub(crate) fn settle(&mut self, own: &str) -> Option<u64> {
         let (_, former) = self.former.as_ref()?;
         let holds = |name: &&String| *name == own || self.is_held_by(name);
@@ -361,7 +365,7 @@ impl Roster {
         epoch
     }
 
-    /// A new generation begins with these Dukes, whoever belonged to the group before.
+    /// Starts a new bootstrap generation with these Dukes, regardless of the previous membership.
     pub(crate) fn begin(&mut self, generation: u64, members: Members, quorum: u32) {
         self.version = Version::of(generation, 1, &members);
         (self.members, self.quorum) = (members, quorum);
@@ -370,7 +374,8 @@ impl Roster {
         self.left.take_if(is_listed);
     }
 
-    /// Takes a newer list of data nodes; whether it differs. The number of the present one is the error.
+    /// Accepts a list of data servers, and returns whether it is new. Fails with the current version if the list is
+    /// older, or differs under the same version.
     pub(crate) fn take_nodes(
         &mut self,
         version: u64,
@@ -389,7 +394,7 @@ impl Roster {
         self.assignment = assignment;
     }
 
-    /// So many Dukes must find the master down from now on.
+    /// Sets how many Dukes must agree that the master is down.
     pub(crate) fn set_quorum(&mut self, quorum: u32) {
         self.quorum = quorum;
     }
@@ -410,7 +415,7 @@ impl Roster {
         self.hostnames = hostnames;
     }
 
-    // --- its text ---
+    // --- the state file ---
 
     /// The lines that [`Roster::read_line`] reads back.
     pub(crate) fn lines(&self, group: &str) -> Vec<String> {
@@ -444,7 +449,7 @@ impl Roster {
         lines
     }
 
-    /// Reads one of these lines; nothing if it is none.
+    /// Parses one line of [`Roster::lines`]. `None` if the line is invalid or of another kind.
     pub(crate) fn read_line(&mut self, words: &[&str]) -> Option<()> {
         let place = |ip: &str, port: &str| {
             let (ip, port) = (ip.parse().ok()?, port.parse().ok()?);

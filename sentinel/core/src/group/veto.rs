@@ -1,26 +1,27 @@
-//! What speaks for a master that is silent, and for how much longer it is waited for because of that.
+//! Delays the failover of an unresponsive master while there are signs that it is still running.
 //!
-//! Silence is no death. A server answers nobody while it forks, runs a slow script or is swapped in, and Dukes may be cut off from
-//! one that serves everybody else. To replace such a master costs more than to wait for it: clients lose their connections, and
-//! what it took last. Every veto has a bound, because nobody can tell a stall from a hang.
+//! A server does not reply while it forks, runs a slow script or is being swapped in. Dukes may also be partitioned
+//! from a master that still serves its clients. Replacing such a master costs more than waiting, because clients lose
+//! their connections and their latest writes. Each such sign is a *veto*. Every veto has a time limit, because a stall
+//! cannot be told from a hang.
 //!
-//! | veto | what was seen | the master is down |
+//! | Veto | Observation | The master counts as down |
 //! |---|---|---|
-//! | none | | after down-after, or [somewhat sooner](super::latency) |
-//! | `host-answers` | its host takes connections for it, or for its agent | twice down-after later, two seconds at most |
-//! | `busy` | it says that a script is running, or its agent that it is computing | down-after behind the last time, and at the ceiling |
-//! | `streams-advance` | all its replicas get more and more from it | the same |
+//! | None | | After down-after, or [somewhat sooner](super::latency) |
+//! | `host-answers` | Its host accepts connections for it or its agent | Later by twice down-after, at most by two seconds |
+//! | `busy` | It reports a running script, or its agent reports CPU use | Down-after from the last sign, up to the ceiling |
+//! | `streams-advance` | All its replicas keep receiving data | As for `busy` |
 
 use std::time::Duration;
 
 use crate::time::Time;
 
-/// The most that is added to down-after for a master whose host answers.
+/// The most that is added to down-after for a master whose host accepts connections.
 const STALL_MAX: Duration = Duration::from_secs(2);
-/// So often within its time-out a silent master's host and replicas are asked.
+/// How often a silent master's host and replicas are probed within its timeout.
 const HOST_PROBES: u32 = 4;
 
-/// Why a silent master is not found down yet.
+/// Why a silent master does not count as down yet.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Veto {
     HostAnswers,
@@ -29,7 +30,7 @@ pub(crate) enum Veto {
 }
 
 impl Veto {
-    /// What the event `+veto` says of it.
+    /// The suffix of the `+veto` event.
     pub(crate) fn remark(self) -> &'static str {
         match self {
             Self::HostAnswers => "#host-answers",
@@ -42,87 +43,87 @@ impl Veto {
 /// How long a master may be silent.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Patience {
-    /// If nothing speaks for it.
+    /// The limit without a veto.
     pub(crate) down_after: Duration,
-    /// If it is seen to work all the time.
+    /// The limit for a master that keeps showing signs of work.
     pub(crate) ceiling: Duration,
 }
 
-/// What was found out about a master since its last sign of life.
+/// What has been observed of a master since it last responded.
 #[derive(Debug, Default)]
 pub(crate) struct Vetoes {
-    /// When its host and replicas were last asked.
+    /// When its host and replicas were last probed.
     probed: Option<Time>,
     host_answers: bool,
     host_refuses: bool,
-    /// How far into its silence it is known to have worked, and how that is known.
+    /// How far into its silence it is known to have been working, and the evidence for that.
     worked: Option<(Duration, Veto)>,
     is_told: bool,
 }
 
 impl Vetoes {
-    /// It showed life, or is master no more.
+    /// Forgets all observations, because the master has responded or been replaced.
     pub(crate) fn reset(&mut self) {
         *self = Self::default();
     }
 
-    /// When to ask next about a master that has been silent `since` then.
+    /// When to send the next probe for a master that has been silent `since` that time.
     pub(crate) fn next_host_probe(&self, since: Time, timeout: Duration) -> Time {
         let period = timeout.checked_div(HOST_PROBES).unwrap_or(timeout);
         let last = self.probed.map_or(since, |at| at.max(since));
         last.after(period.max(Duration::from_millis(1)))
     }
 
-    /// Its host and replicas are asked now.
+    /// Records that the host and the replicas are probed now.
     pub(crate) fn probe_host(&mut self, now: Time) {
         self.probed = Some(now);
     }
 
-    /// Whether they were asked in this silence.
+    /// Whether they have been probed during this silence.
     pub(crate) fn is_probed(&self) -> bool {
         self.probed.is_some()
     }
 
-    /// Whether its host was knocked at before in this silence, and has refused nothing.
+    /// Whether the host has been probed during this silence, and has refused no connection.
     pub(crate) fn is_knock_unheard(&self) -> bool {
         self.is_probed() && !self.host_refuses
     }
 
-    /// Its host said that nobody listens where it was knocked at.
+    /// Records that the host refused a probe's connection.
     pub(crate) fn note_refusal(&mut self) {
         self.host_refuses = true;
     }
 
-    /// Whether its host took a connection for it.
+    /// Whether the host has accepted a probe's connection.
     pub(crate) fn has_host_answered(&self) -> bool {
         self.host_answers
     }
 
-    /// Whether anything has spoken for it.
+    /// Whether there is any sign that the master is running.
     pub(crate) fn is_any(&self) -> bool {
         self.host_answers || self.worked.is_some()
     }
 
-    /// Its host took a connection for it; or, if not `counts`, that tells nothing any more.
+    /// Records that the host accepted a connection or, if `counts` is false, that this is no longer evidence.
     pub(crate) fn note_host(&mut self, counts: bool) {
         self.host_answers = counts;
     }
 
-    /// It was still at work when it had been silent for so long.
+    /// Records that the master was still working after `silence`.
     pub(crate) fn note_work(&mut self, silence: Duration, how: Veto) {
         if self.worked.is_none_or(|(known, _)| known < silence) {
             self.worked = Some((silence, how));
         }
     }
 
-    /// How long a connection to it may be silent before a new one is tried.
+    /// How long a connection to the master may be silent before it is replaced.
     ///
-    /// One that stands still answers on the old connection first, and may be too full by then to let a new one in. Where its
-    /// streams advance it is the connection that is at fault.
+    /// A stalled server replies on the old connection first, and may by then have too many clients to accept a new one.
+    /// If its replicas still receive data, the connection itself is at fault and is replaced sooner.
     pub(crate) fn link_patience(&self, patience: Patience) -> Duration {
         let down_after = patience.down_after;
         let half = down_after.checked_div(2).unwrap_or_default();
-        // Replicas are still reading for a moment when it has stopped.
+        // Replicas keep reading for a moment after the master has stopped.
         if matches!(self.worked, Some((silence, Veto::StreamsAdvance)) if silence >= half) {
             return down_after;
         }
@@ -130,7 +131,7 @@ impl Vetoes {
         span.saturating_sub(half).max(down_after)
     }
 
-    /// How long its silence may last, and why longer than down-after.
+    /// How long the master may be silent, and the veto that extends this beyond down-after, if any.
     pub(crate) fn allowance(&self, patience: Patience) -> (Duration, Option<Veto>) {
         let Patience {
             down_after,
@@ -147,7 +148,7 @@ impl Vetoes {
         longest.map_or((down_after, None), |(span, veto)| (span, Some(veto)))
     }
 
-    /// The veto by which the master is waited for, once its `silence` has outlasted down-after; only the first time.
+    /// The veto to publish once `silence` exceeds down-after. It is returned only once per silence.
     pub(crate) fn news(&mut self, silence: Duration, patience: Patience) -> Option<Veto> {
         let (_, veto) = self.allowance(patience);
         let veto = veto.filter(|_| !self.is_told && silence > patience.down_after);
@@ -156,9 +157,10 @@ impl Vetoes {
     }
 }
 
-/// The last moment after which every replica has got something from the master, by that of each.
+/// The latest time after which every replica has received data from the master, given that time for each replica.
 ///
-/// A majority is not enough: unless all follow it the master's agent holds clients' writes, and only heartbeats flow.
+/// A majority is not enough. Unless all replicas follow the master, its agent pauses client writes, and only heartbeats
+/// flow.
 pub(crate) fn streamed(replicas: impl Iterator<Item = Option<Time>>) -> Option<Time> {
     replicas.min()?
 }

@@ -1,42 +1,43 @@
-//! Which epochs and generations are believed.
+//! Rejects implausibly high epochs and bootstrap generations.
 //!
-//! Both only rise, and what was believed once is believed for ever: one near the highest number there is would
-//! leave no room for another election, or for the operator's next seeding. So one Duke alone, be it a member,
-//! moves this one by a bounded step; further it takes a majority that says so. Decides that for both kinds of groups,
-//! which differ by the length of that step.
+//! Both counters only increase, so accepting a value near the maximum would prevent every later election or bootstrap.
+//! A single Duke, even a member, can therefore advance this Duke's counters only by a bounded step. A larger jump needs
+//! a majority that reports a similar value. Managed and standalone mode differ only in the size of the step.
 
 use crate::mutation::{Broken, Mutant};
 
-/// No epoch or generation is higher, whoever tells of it: Sentinel's replies hold numbers of 63 bits.
+/// The highest epoch or generation accepted from any source. Sentinel's replies hold 63-bit integers.
 pub(crate) const HIGHEST: u64 = 1 << 62;
-/// A majority is followed no further, so that there is room for the next ones: in an open group anybody can pose as one.
+/// The highest value accepted from a majority. It leaves room for later epochs, because in standalone mode any client
+/// can pose as a majority.
 const HIGHEST_AGREED: u64 = HIGHEST / 2;
 
-/// How far a Duke follows what others tell of an epoch or a generation.
+/// The range of epochs or generations that this Duke accepts from others.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Horizon {
-    /// The highest one that it believes so far.
+    /// The highest value accepted so far.
     pub(crate) known: u64,
-    /// How far ahead of that one Duke alone is believed.
+    /// How far beyond `known` a single Duke's value may be.
     pub(crate) step: u64,
-    /// How many Dukes are a majority.
+    /// How many Dukes form a majority.
     pub(crate) majority: usize,
     pub(crate) broken: Broken,
 }
 
 impl Horizon {
-    /// Whether `number` is not far ahead, or a majority tells of about the same. `told` is what each other Duke said lately.
+    /// Whether `number` is at most one step ahead, or a majority reports a value within one step of it. `told` has each
+    /// other Duke's recent value.
     pub(crate) fn includes(self, number: u64, told: impl Iterator<Item = u64>) -> bool {
         let is_near = number <= self.known.saturating_add(self.step);
         let agreeing = told.filter(|told| told.abs_diff(number) <= self.step);
-        // A list of one other Duke, which outlives this one's place in the group, must not make that one a majority.
+        // A removed Duke may be left with a list of just one other Duke, which must not count as a majority.
         let is_agreed = number <= HIGHEST_AGREED && agreeing.count() >= self.majority.max(2);
         (number <= HIGHEST && (is_near || is_agreed)) || self.broken.is(Mutant::BelieveAbsurdEpochs)
     }
 }
 
-/// For a Duke that knows nothing yet: drops the answers whose generation or epoch, as `numbers` gives them, is more than a `step`
-/// ahead of what `needed` answers reach.
+/// Filters the replies to a Duke that has no state to compare them with. Drops each reply whose generation or epoch, as
+/// extracted by `numbers`, is more than `step` above the value that `needed` replies reach.
 pub(crate) fn reasonable<T>(
     mut told: Vec<T>,
     needed: usize,

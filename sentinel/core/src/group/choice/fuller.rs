@@ -1,37 +1,39 @@
-//! Keeps the node with the best claim from overwriting one that has more.
+//! Prevents the promotion of a server while another one has more data, which replication would then overwrite.
 //!
-//! A fuller node that can be master takes its place. One that cannot, just now, is waited for if the chosen node lags enough for that.
+//! If the server with more data can be promoted, it replaces the selected one. If it cannot, for example because it is
+//! loading or unreachable, the failover waits for it, provided that the selected server's [`Lag`] justifies the wait.
 
 use std::cmp::Reverse;
 
 use super::{GroupView, NodeView, Order};
 use crate::{group::history::Position, mutation::Mutant};
 
-/// How far a node is behind the master's last known write.
+/// How far a server is behind the master's last known write.
 #[derive(Clone, Copy, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]
 pub(crate) enum Lag {
-    /// It lacks about a second at most.
+    /// It lacks at most about one second of writes.
     #[default]
     Slight,
-    /// It is not known to lack so little, nor to lack seconds.
+    /// Its lag is not known to be either slight or far.
     Unknown,
-    /// It lacks seconds, or has a snapshot that may be of any age.
+    /// It lacks several seconds of writes, or has loaded a snapshot of unknown age.
     Far,
 }
 
-/// Data that a node may have, and cannot take the master's place with just now.
+/// Data that may exist on a server that cannot be promoted now.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Reserve {
-    /// How far it goes, by all that was heard.
+    /// The position that the server is presumed to have, from all reports.
     pub(crate) presumed: Option<Position>,
-    /// How far it may go. Only a node that is [far](Lag::Far) behind waits on such a chance.
+    /// The highest position that it could have. Only a server that is [far](Lag::Far) behind waits for this
+    /// possibility.
     pub(crate) ceiling: Option<Position>,
-    /// A node that has less waits for it if it lags so much, or more.
+    /// A server with less data waits for this one if its own lag is at least this.
     pub(crate) awaited_from: Lag,
 }
 
 impl NodeView<'_> {
-    /// Whether it has less than a node at this position. An append-only file tells no offset, and is taken for complete.
+    /// Whether the server has less data than position `other`. An AOF records no offset, and is assumed to be complete.
     fn is_behind(&self, other: Position) -> bool {
         match self.position {
             Some(own) => own < other,
@@ -40,7 +42,7 @@ impl NodeView<'_> {
         }
     }
 
-    /// Whether it left the group's history before this position, and more than a moment before that history's end.
+    /// Whether the server diverged from the group's history before `other`, with more than a slight lag.
     fn has_left_before(&self, other: Position) -> bool {
         self.lag > Lag::Slight && self.departure.is_some_and(|own| own < other)
     }
@@ -53,8 +55,10 @@ impl NodeView<'_> {
         self.lag >= reserve.awaited_from && position.is_some_and(lacks)
     }
 
-    /// Whether `other` has all of this replica's data, and more. Two that name one history show that whatever this Duke remembers.
-    /// One that has followed a history which this Duke does not know may have newer writes than all others.
+    /// Whether `other` has all of this replica's data, and more.
+    ///
+    /// Offsets under the same replication ID are compared directly, whatever this Duke remembers. Otherwise a replica
+    /// with an unknown ID is never outdone, because it may have newer writes than all others.
     fn is_outdone_by(&self, other: &Self) -> bool {
         let (own, theirs) = (self.info, other.info);
         if own.lineage.is_known() && own.lineage.now == theirs.lineage.now {
@@ -66,8 +70,11 @@ impl NodeView<'_> {
 }
 
 impl<N: Copy + Ord> GroupView<'_, N> {
-    /// The node with most data of those that have more than the chosen one, in a closed group without a master. It needs no
-    /// claim of its own: it may have read a snapshot, or have made way for a master that is lost.
+    /// The promotable server with the most data among those that have more than `chosen`. Applies only in managed mode,
+    /// while the master accepts no writes.
+    ///
+    /// That server needs no claim of its own: it may have loaded a snapshot, or have stepped down for a master that has
+    /// since failed.
     pub(crate) fn fullest(&self, chosen: N) -> Option<N> {
         let compares = matches!(self.order, Order::History(_))
             && self.is_vacant()
@@ -85,7 +92,7 @@ impl<N: Copy + Ord> GroupView<'_, N> {
         fullest.map(|(node, _)| *node)
     }
 
-    /// The nodes that `chosen` has to wait for, because they may have more.
+    /// The servers that delay the promotion of `chosen`, because they may have more data.
     pub(crate) fn awaited_by(&self, chosen: N) -> Vec<N> {
         let own = self.nodes.get(&chosen);
         let is_awaited = |it| own.is_some_and(|own| own.waits_for(it));

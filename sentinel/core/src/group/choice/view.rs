@@ -1,4 +1,7 @@
-//! The input of a succession's decisions: the group as this Duke sees it now, and the limits of its kind of group.
+//! The input to failover and switchover decisions: a snapshot of the group as this Duke sees it.
+//!
+//! Managed and standalone mode each build a [`GroupView`] from their own state, so that the shared rules depend on
+//! neither. [`Terms`] holds the timeouts and policies in which the modes differ.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -12,57 +15,61 @@ use crate::{
     mutation::{Broken, Mutant},
 };
 
-/// What a group allows whoever leads a succession.
+/// The timeouts and policies for the leader of a failover or switchover.
 #[expect(clippy::struct_excessive_bools, reason = "independent rules")]
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) struct Terms {
-    /// How long clients' writes may be held at a time.
+    /// The longest single pause of client writes.
     pub(crate) hold: Duration,
-    /// How long a replica that lags is waited for after an order.
+    /// How long a requested switchover waits for a lagging replica.
     pub(crate) catch_up: Duration,
-    /// How long a node may take to become master.
+    /// How long a promotion may take.
     pub(crate) promotion: Duration,
-    /// An order that need not be coordinated replaces a master that does not answer, whatever other Dukes find. Stock:
-    /// `SENTINEL FAILOVER`.
+    /// Whether an uncoordinated request replaces an unresponsive master without the other Dukes' agreement, as
+    /// `SENTINEL FAILOVER` does in Redis Sentinel.
     pub(crate) insists: bool,
-    /// A living master is moved only while it holds its clients' writes.
+    /// Whether a switchover requires the master to pause writes.
     pub(crate) holds: bool,
-    /// A coordinated order is done when the old master follows the new one: a replica may refuse its former master, and
-    /// would leave it out of sync for good.
+    /// Whether a coordinated switchover completes only once the old master replicates from the new one. The new master
+    /// may reject it, which would leave it out of sync permanently.
     pub(crate) proves: bool,
-    /// Clients reach a promoted node before any Duke names it, as in a cluster. A promotion that may have happened is not undone.
+    /// Whether clients reach a promoted server before any Duke announces it, as in Cluster mode. A promotion that may
+    /// have happened is then never undone.
     pub(crate) redirects: bool,
 }
 
-/// A data node as this Duke sees it now.
+/// A data server as this Duke sees it now.
 #[expect(clippy::struct_excessive_bools, reason = "each is observed by itself")]
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct NodeView<'a> {
     pub(crate) info: &'a Info,
-    /// The INFO came on the present connection, after the last event that invalidated earlier ones.
+    /// `info` arrived on the current connection, after the last event that invalidated earlier replies.
     pub(crate) is_fresh: bool,
-    /// A connection to it stands, on which it can be asked.
+    /// This Duke has a connection on which it can query the server.
     pub(crate) is_linked: bool,
     pub(crate) is_down: bool,
-    /// It is silent, or its process is known to be gone. A master that is down for its role alone is neither.
+    /// The server is unresponsive, or its process is known to be gone. False for a master that counts as down only
+    /// because of its role.
     pub(crate) is_absent: bool,
-    /// It did not become master when it was told to, just now.
+    /// The server is skipped: its promotion failed recently, or managed mode passes it over for another reason.
     pub(crate) is_spared: bool,
-    /// What it has kept of all that it confirmed, if it lost nothing of that.
+    /// The confirmed writes that the server holds. `None` if it may have lost any that it confirmed.
     pub(crate) kept: Option<Kept>,
-    /// Where its data ends, whatever that is worth. Nothing if it is of no known history of the group.
+    /// Where the server's data ends, even if it is not eligible. `None` if its replication ID is not one of the
+    /// group's.
     pub(crate) position: Option<Position>,
-    /// Where it left the group's history for one of its own. What it has of that makes up for nothing that it lacks.
+    /// Where the server diverged from the group's history. Its own writes after that do not make up for those that it
+    /// lacks.
     pub(crate) departure: Option<Position>,
     pub(crate) lag: Lag,
     pub(crate) reserve: Option<Reserve>,
-    /// Why it is not promoted even if it has the best claim. No other node takes its place then.
+    /// Why the server must not be promoted even if it ranks first. No other server is promoted in its place.
     pub(crate) bar: Option<&'static str>,
     pub(crate) data: Data,
 }
 
 impl NodeView<'_> {
-    /// To find out which node has the best claim.
+    /// Clears `bar`, to find out which server would rank first.
     pub(crate) fn lift_bar(&mut self) {
         self.bar = None;
     }
@@ -74,13 +81,14 @@ pub(crate) struct GroupView<'a, N> {
     pub(crate) master: N,
     pub(crate) nodes: BTreeMap<N, NodeView<'a>>,
     pub(crate) electorate: Electorate<'a>,
-    /// Whether enough Dukes find the master down.
+    /// Whether enough Dukes agree that the master is down.
     pub(crate) agreed_down: bool,
-    /// How many nodes have to be heard to know every write that replicas confirmed; 0 where nobody relies on that.
+    /// How many servers must reply so that every confirmed write is on one of them. 0 if clients do not rely on
+    /// confirmations.
     pub(crate) needed_witnesses: usize,
-    /// Everything that was to be remembered up to this sequence is on disk.
+    /// The newest state sequence number that is on disk.
     pub(crate) durable: u64,
-    /// The newest state could not be written when that was tried last.
+    /// The last attempt to write the state failed.
     pub(crate) disk_fails: bool,
     pub(crate) terms: Terms,
     pub(crate) order: Order<N>,
@@ -88,36 +96,39 @@ pub(crate) struct GroupView<'a, N> {
 }
 
 impl<'a, N: Ord> GroupView<'a, N> {
-    /// What a node said since it was last asked anew.
+    /// A server's `INFO`, if it is fresh.
     pub(crate) fn fresh(&self, node: &N) -> Option<&'a Info> {
         let said = self.nodes.get(node).filter(|said| said.is_fresh);
         said.map(|said| said.info)
     }
 
-    /// Whether a node has a claim only by what it said before it was asked anew, as in open groups for some seconds. It may have
-    /// more by now, or have thrown everything away for a new copy.
+    /// Whether a server is eligible only on the basis of stale `INFO`, which standalone mode accepts for a few seconds.
+    /// It may have more data by now, or have discarded everything for a full sync.
     pub(crate) fn has_unheard_claim(&self) -> bool {
         let mut others = self.nodes.iter().filter(|(node, _)| **node != self.master);
         others.any(|(_, said)| !said.is_fresh && !said.is_down && said.data.obstacle().is_none())
     }
 
-    /// Whether a replica is in reach and has yet to say how much it has. It may have come back after the leader asked everybody.
+    /// Whether a reachable replica has not reported its offset yet. It may have reconnected after the leader queried
+    /// the servers.
     pub(crate) fn has_latecomer(&self) -> bool {
         let mut others = self.nodes.iter().filter(|(node, _)| **node != self.master);
         others.any(|(_, said)| said.is_linked && !said.is_down && said.owes_word())
     }
 
-    /// Whether the master, which was a replica by its last word, is about to say what it is now. A leader before this one may have
-    /// given it its role back, which ends its connections.
+    /// Whether the master last reported itself as a replica and a fresh reply is expected. An earlier leader may have
+    /// promoted it again, which closes its connections.
     pub(crate) fn may_be_master_again(&self) -> bool {
         let master = self.nodes.get(&self.master);
         master.is_some_and(|it| it.is_replica() && it.owes_word() && !it.is_absent)
     }
 
-    /// Keeps nodes from being chosen that are empty and no whole copy of the master, if anybody was seen with keys or loading
-    /// some: who comes back with them would copy the empty one. The same if the group `is_forgotten`, and anybody may have some.
-    /// Of a master that was never heard it is not known what it has: whoever is in sync and `follows` it counts as its copy.
-    /// For groups that know no history of their data.
+    /// Makes empty servers ineligible while another server may return with data, which it would lose by replicating
+    /// from the empty one. Used in standalone mode, which does not track replication IDs.
+    ///
+    /// Data is assumed to exist if any server was seen with keys or loading, if the group `is_forgotten`, or if the
+    /// master has never replied. A complete copy of the master stays eligible even if it is empty. If the master has
+    /// never replied, any synced replica that `follows` it counts as such a copy.
     pub(crate) fn await_data(&mut self, is_forgotten: bool, follows: impl Fn(&N) -> bool) {
         let master = self.nodes.get(&self.master).map(|master| master.info);
         let is_unheard = master.is_some_and(|it| it.role == Role::Unknown);
@@ -127,7 +138,7 @@ impl<'a, N: Ord> GroupView<'a, N> {
             return;
         }
         for (node, said) in &mut self.nodes {
-            // A server that was started anew may follow an empty one, as its file says.
+            // A restarted server may be replicating from an empty one that its configuration file names.
             let shares = master.is_some_and(|it| it.lineage.now == said.info.lineage.now);
             let is_its_own = shares || (is_unheard && follows(node));
             let is_copy = said.is_replica() && !said.info.unsynced && is_its_own;
@@ -137,8 +148,8 @@ impl<'a, N: Ord> GroupView<'a, N> {
         }
     }
 
-    /// What keeps this Duke from standing for election, as stock's event for it: it would only burn epochs, or keep the
-    /// others waiting.
+    /// Why this Duke should not stand for election, as Redis Sentinel's event name. A hopeless candidacy would only use
+    /// up epochs and delay the other Dukes.
     pub(crate) fn obstacle(&self) -> Option<&'static str>
     where
         N: Copy,
@@ -152,14 +163,16 @@ impl<'a, N: Ord> GroupView<'a, N> {
         }
     }
 
-    /// Whether this node was set aside by a leader after the one of this epoch.
+    /// Whether a leader of an epoch after `epoch` has set this server aside.
     pub(crate) fn is_taken(&self, node: &N, epoch: u64) -> bool {
         let said = self.fresh(node);
         said.is_some_and(|info| info.role.is_aside_after(epoch))
     }
 
-    /// Whether the master answers, as far as is known, and has not made way already. A connection that was cut off
-    /// with those of all clients is back in a moment; who never answered is not waited for.
+    /// Whether the master is believed to be responsive and has not stepped down.
+    ///
+    /// A closed connection does not count against it, because disconnecting all clients also closes ours for a moment.
+    /// A master that has never replied does not qualify.
     pub(crate) fn has_living_master(&self) -> bool {
         self.nodes.get(&self.master).is_some_and(|said| {
             let made_way = said.is_fresh && said.info.role != Role::Master;

@@ -1,9 +1,12 @@
-//! Whom to promote where replicas confirm clients' writes: nobody who may lack one that was confirmed.
+//! Selects the server to promote when replicas confirm writes, so that no confirmed write is lost.
 //!
-//! A write is confirmed once a majority of the data nodes has it, the master among them. Of all nodes but half of them,
-//! rounded down, at least one has it; so whoever has all that each of so many has lacks nothing. They are
-//! [set aside](crate::info::aside) before that is found out: from then on too few are left to confirm
-//! another write to the lost master, if it lives, or to one that another leader has made.
+//! A write is confirmed once a majority of the data servers has it, including the master. Any set of half the servers,
+//! rounded up, overlaps that majority. These servers are the *witnesses*: a server that has all the data of that many
+//! witnesses has every confirmed write.
+//!
+//! The leader [sets the witnesses aside](crate::info::aside) before it compares them. Too few servers then remain to
+//! confirm another write, either for the old master if it is still running, or for a master that another leader has
+//! promoted.
 
 use std::cmp::Reverse;
 
@@ -14,19 +17,19 @@ use crate::{
 };
 
 impl NodeView<'_> {
-    /// Whether it was set aside in this epoch.
+    /// Whether the server was set aside in `epoch`.
     fn is_aside(&self, epoch: u64) -> bool {
         self.info.role.mark() == Some(Mark::of(epoch))
     }
 }
 
 impl<N: Copy + Ord> GroupView<'_, N> {
-    /// Whether clients rely on writes that replicas confirmed.
+    /// Whether clients rely on writes that replicas have confirmed.
     pub(crate) fn needs_witnesses(&self) -> bool {
         self.needed_witnesses > 0 && !self.broken.is(Mutant::PromoteUnconfirmed)
     }
 
-    /// Everybody in reach who has kept what it confirmed, or had confirmed as master.
+    /// The reachable servers that still hold every write that they confirmed, or that was confirmed to them as master.
     pub(crate) fn witnesses(&self) -> impl Iterator<Item = (N, &NodeView<'_>)> {
         let nodes = self.nodes.iter().map(|(node, said)| (*node, said));
         nodes.filter(|(node, said)| {
@@ -34,25 +37,28 @@ impl<N: Copy + Ord> GroupView<'_, N> {
         })
     }
 
-    /// A master that made way is found down for that after a while, and answers all the same.
+    /// Whether the server responds. A master that stepped down counts as down after a while, but still responds.
     fn is_there(&self, node: &N, said: &NodeView<'_>) -> bool {
         let made_way =
             matches!(self.order, Order::History(master_role) if master_role.made_way().is_some());
         !said.is_down || (*node == self.master && made_way)
     }
 
-    /// Whether as many as are needed, if any, are in reach.
+    /// Whether enough witnesses are reachable, or none are needed.
     pub(crate) fn has_witnesses(&self) -> bool {
         !self.needs_witnesses() || self.witnesses().count() >= self.needed_witnesses
     }
 
-    /// Whether somebody may still be confirming writes who can be set aside in this epoch.
+    /// Whether a reachable witness has not been set aside in `epoch`, and so may still be confirming writes.
     pub(crate) fn may_confirm(&self, epoch: u64) -> bool {
         self.witnesses().any(|(_, said)| !said.is_aside(epoch))
     }
 
-    /// The node to promote in a lost master's place. Where witnesses are needed only those count that were set `aside` in
-    /// this epoch; before that was done it is nobody if nobody could be found.
+    /// The server to promote in place of a failed master. `None` also if the best one is barred, or must wait for a
+    /// server with more data.
+    ///
+    /// Where witnesses are needed, only those set aside in the epoch `aside` count. Without an epoch all of them count,
+    /// which predicts whether setting them aside could succeed.
     pub(crate) fn successor(&self, aside: Option<u64>) -> Option<N> {
         let best = if self.needs_witnesses() {
             self.best_witness(aside)
@@ -83,8 +89,8 @@ impl<N: Copy + Ord> GroupView<'_, N> {
                 both.is_some_and(|(kept, theirs)| kept.includes(said.info, theirs, other.info))
             };
             let held = witnesses.iter().filter(includes).count();
-            // Of those that have as much the master itself goes first: then there is nothing to copy. Its predecessor goes
-            // last: it may have made way because its pod is leaving.
+            // On a tie the current master wins, because nothing needs to be copied. Its predecessor ranks last: it may
+            // have stepped down because its pod is terminating.
             let preferred = (
                 *node == self.master,
                 !said.info.untouched,

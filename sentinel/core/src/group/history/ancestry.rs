@@ -1,29 +1,34 @@
-//! The histories that came before the present one, and where the group left each. A server names only its last two, a snapshot one.
+//! The group's earlier replication IDs, and the offset at which it left each of them.
+//!
+//! A server reports only its last two IDs, and an RDB file only one. With this list, a Duke can still compare a server
+//! that has missed several failovers with the others.
 
 use std::{collections::VecDeque, fmt, str::Split};
 
 use crate::info::is_id;
 
-/// How many are kept in mind.
+/// How many earlier histories are remembered.
 const ANCESTORS_MAX: usize = 8;
 
-/// What stands behind the record of a history whose master did not count its writes.
+/// The suffix that marks a stored history whose master did not count its writes in its offset.
 pub(super) const UNCOUNTED: &str = ",uncounted";
 
-/// How far a server's data goes on the way to the present history. Of two positions the greater one includes the other.
+/// How far a server's data reaches along the group's sequence of histories. A greater position includes the data of a
+/// smaller one.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub(crate) struct Position {
-    /// Offsets go on from one history to the next. What a server has beyond the end of its own was given up, and does not count.
+    /// Offsets continue from one history to the next. Data beyond the end of a history was discarded by the group, and
+    /// does not count.
     pub(crate) offset: u64,
-    /// The later history has the greater one. That decides where offsets stood still, or began anew.
+    /// Greater for a later history. It breaks ties where offsets did not advance, or restarted.
     recency: usize,
 }
 
 impl Position {
-    /// Beyond whatever any server has.
+    /// A position beyond every server's data.
     pub(crate) const END: Self = Self::present(u64::MAX);
 
-    /// In the newest history that is known.
+    /// A position in the newest known history.
     pub(crate) const fn present(offset: u64) -> Self {
         Self {
             offset,
@@ -35,18 +40,19 @@ impl Position {
 #[derive(Clone, Debug, Eq, PartialEq)]
 struct Ancestor {
     name: String,
-    /// The group has given up what lies behind this offset.
+    /// The group has discarded this history's writes after this offset.
     end: u64,
     /// See [`Lineage::is_uncounted`](crate::info::Lineage::is_uncounted).
     is_uncounted: bool,
 }
 
-/// The group's former histories, the last one first. Displayed as `/name,end` for each, with [`UNCOUNTED`] where that is so.
+/// The group's earlier histories, newest first. Each is displayed as `/name,end`, followed by [`UNCOUNTED`] if that
+/// applies.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(super) struct Ancestry(VecDeque<Ancestor>);
 
 impl Ancestry {
-    /// Reads what was displayed, split at its slashes.
+    /// Parses the displayed form, already split at its slashes.
     pub(super) fn read(parts: Split<'_, char>) -> Option<Self> {
         let ancestors = parts.take(ANCESTORS_MAX).map(|part| {
             let uncounted = part.strip_suffix(UNCOUNTED);
@@ -60,7 +66,7 @@ impl Ancestry {
         ancestors.collect::<Option<_>>().map(Self)
     }
 
-    /// The group has left this history, at `end` or before. Zeros are what a server says for no name.
+    /// Records that the group left history `name` at or before offset `end`. Ignores the all-zero ID, which means none.
     pub(super) fn push(&mut self, name: &str, end: u64, is_uncounted: bool) {
         if !is_id(name) || name.bytes().all(|byte| byte == b'0') {
             return;
@@ -75,14 +81,14 @@ impl Ancestry {
         self.end_by(end);
     }
 
-    /// The present history began at this offset, or before.
+    /// Records that the current history began at or before `offset`.
     pub(super) fn end_by(&mut self, offset: u64) {
         for ancestor in &mut self.0 {
             ancestor.end = ancestor.end.min(offset);
         }
     }
 
-    /// The group goes on with this one after all. Those that came after it count only up to where they left it.
+    /// Removes a history that the group continues after all. The others then count only up to its recorded end.
     pub(super) fn resume(&mut self, name: &str) {
         let index = self.0.iter().position(|ancestor| ancestor.name == name);
         if let Some(resumed) = index.and_then(|index| self.0.remove(index)) {
@@ -94,7 +100,7 @@ impl Ancestry {
         self.0.iter().any(|ancestor| ancestor.name == name)
     }
 
-    /// Where data ends that goes so far in the history of this name, if that is one of these.
+    /// The position of `offset` in history `name`, if that is an ancestor.
     pub(super) fn position(&self, name: &str, offset: u64) -> Option<Position> {
         let mut ancestors = self.0.iter().zip((0..ANCESTORS_MAX).rev());
         let (ancestor, recency) = ancestors.find(|(it, _)| it.name == name)?;
@@ -102,7 +108,7 @@ impl Ancestry {
         Some(Position { offset, recency })
     }
 
-    /// The end of the last one, if its master did not count its writes.
+    /// The end of the newest ancestor, if its master did not count its writes.
     pub(super) fn uncounted_end(&self) -> Option<Position> {
         let last = self.0.front().filter(|last| last.is_uncounted)?;
         self.position(&last.name, last.end)

@@ -1,32 +1,33 @@
-//! Where on the way to the present history a server's data ends, by the name and the offset that it tells.
+//! Converts a server's replication ID and offset into a [`Position`], so that servers in different histories of the
+//! group can be compared.
 
 use super::{History, Position, Source};
 use crate::info::{Info, Lineage};
 
 impl History {
-    /// Where a node's data ends, if it names a history of the group.
+    /// Where the server's data ends, if its replication ID is one of the group's.
     pub(crate) fn position(&self, info: &Info) -> Option<Position> {
         self.position_in(&info.lineage.now, info.place()?)
     }
 
-    /// The same, or where it left the group's for one of its own.
+    /// Like [`Self::position`], but for a server that has diverged, the position at which it left the group's history.
     pub(crate) fn shared_position(&self, info: &Info) -> Option<Position> {
         let Lineage { before, left, .. } = &info.lineage;
         self.position(info)
             .or_else(|| self.position_in(before, info.place()?.min(*left)))
     }
 
-    /// Where a node left the group's history, if it names one that is known not to be the present master's.
+    /// Where the server left the group's history, if its replication ID is known not to be the current master's.
     pub(crate) fn departure(&self, info: &Info) -> Option<Position> {
         let is_apart = self.present().is_some() && !self.may_be_renamed(info);
         self.shared_position(info)
             .filter(|_| is_apart && self.position(info).is_none())
     }
 
-    /// Where data ends that goes so far in the history of this name.
+    /// The position of `offset` in history `name`.
     pub(crate) fn position_in(&self, name: &str, offset: u64) -> Option<Position> {
         let newest = self.newest().filter(|it| it.is_known())?;
-        // Only the master knows where its history began. A replica knows where it came to that, which was no later.
+        // Only the master knows where its history began. A replica reports where it joined, which is no later.
         let is_guess = self.source == Source::Replica && !self.past.contains(&newest.now);
         let counted = if is_guess {
             offset.min(newest.left)
@@ -37,8 +38,10 @@ impl History {
         self.past.position(name, counted).or(present)
     }
 
-    /// Where the data ends of a master that is back from a restart. Keys that belong to no history it has saved while it did not
-    /// count its writes: it had begun its reign with what its disk had.
+    /// Where the data of a restarted master ends.
+    ///
+    /// If its snapshot has keys but no replication ID, it was saved while the master did not count its writes. The
+    /// master had then begun its term with data from its disk, so the snapshot includes that data.
     pub(crate) fn position_of_restarted_master(&self, info: &Info) -> Option<Position> {
         match self.present().filter(|_| info.has_nameless_snapshot()) {
             Some(present) if present.is_uncounted => Some(Position::present(present.left)),

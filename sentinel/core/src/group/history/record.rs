@@ -1,4 +1,7 @@
-//! What a Duke writes down of its group's history, and tells one that recovers. A dead master cannot be asked for it again.
+//! The part of a group's replication history that a Duke persists and passes on to other Dukes.
+//!
+//! A failed master cannot be asked for its replication ID. Without this record, a Duke that restarts during an outage
+//! could not tell which replicas have current data.
 
 use std::fmt;
 
@@ -8,19 +11,21 @@ use super::{
 };
 use crate::info::{Lineage, is_id};
 
-/// The newest history that a Duke knows, as one word: `source,name,name-before,fork,floor`, and `,uncounted` behind
-/// that if its master does not count its writes. The histories before it follow, each behind a slash.
+/// The newest replication history that a Duke knows.
+///
+/// It is stored as one word, `source,name,name-before,fork,floor`, with the suffix `,uncounted` if the master does not
+/// count its writes. The earlier histories follow, each after a slash.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Record {
     pub(super) source: Source,
     pub(super) lineage: Lineage,
-    /// Whoever has less of it lags far behind.
+    /// A server below this offset is far behind.
     pub(super) floor: u64,
     pub(super) past: Ancestry,
 }
 
 impl Record {
-    /// Nothing if a server has given names that could not be read back.
+    /// `None` if the server's replication IDs could not be parsed back from the stored form.
     pub(super) fn new(
         source: Source,
         lineage: Lineage,
@@ -35,7 +40,7 @@ impl Record {
         })
     }
 
-    /// Reads what was displayed.
+    /// Parses the displayed form.
     pub(crate) fn read(word: &str) -> Option<Self> {
         let mut parts = word.split('/');
         let word = parts.next()?;
@@ -55,19 +60,22 @@ impl Record {
         Self::new(source, lineage, floor.parse().ok()?, Ancestry::read(parts)?)
     }
 
-    /// Whether it tells of the history of this name.
+    /// Whether the record contains the replication ID `name`, as the current or an earlier one.
     pub(super) fn names(&self, name: &str) -> bool {
         self.lineage.now == name || self.past.contains(name)
     }
 
-    /// Of several records of one reign, the one that tells most.
+    /// The most informative of several records of one term.
     pub(crate) fn best<'a>(all: impl Iterator<Item = &'a Self>) -> Option<&'a Self> {
         all.max_by_key(|it| (it.source, it.floor))
     }
 
-    /// Whether this is worth a write in the place of `saved`: it names another history, or shows of one of the nodes' `positions`
-    /// that it lags, or twice as much as before: a node that is out of reach may have more than it told last. So a group whose
-    /// replicas keep up writes nothing, and one that has lost a replica writes ever more seldom.
+    /// Whether this record should replace `saved` on disk.
+    ///
+    /// It should if its history or source differs, or if it shows one of the servers' `positions` lagging more than
+    /// twice as far as `saved` does. The lag is updated because an unreachable server may have more data than it last
+    /// reported. A group whose replicas keep up thus writes nothing, and one that has lost a replica writes less and
+    /// less often.
     pub(crate) fn adds_to(&self, saved: &Self, mut positions: impl Iterator<Item = u64>) -> bool {
         let lag = |record: &Self, position| record.floor.saturating_sub(position);
         (self.source, &self.lineage) != (saved.source, &saved.lineage)

@@ -1,51 +1,58 @@
-//! When the master wrote what: turns bytes that a replica lacks into the time for which it lacks writes.
+//! Recent samples of the master's offset, which convert a replica's lag from bytes into time.
+//!
+//! An offset alone does not show whether a replica lacks a millisecond or a minute of writes. The samples answer two
+//! questions during a failover: whether a replica is far behind, and whether it is recent enough for bounded
+//! durability. Replication heartbeats advance the offset too, and are not counted as writes.
 
 use std::{collections::VecDeque, ops::Range, time::Duration};
 
-/// How far a replica may be behind a master that it is in touch with: what was written longer ago it has. A little less than
-/// two periods of questions to the master, so that an answer that came late does not make three of them.
+/// A replica that lacks writes older than this is far behind. It is slightly less than two polling periods, so that a
+/// late reply does not stretch it to three.
 const LAG_MAX: Duration = Duration::from_millis(1_800);
 
-/// The same where it is bounded what may be lost: a little more than from one question to the master to the next.
+/// The limit for bounded durability, slightly more than one polling period.
 const LAG_BOUNDED: Duration = Duration::from_millis(1_200);
 
-/// From a word of the master that a replica matches until other replicas stop telling of writes, where loss is bounded. That is
-/// [`LAG_BOUNDED`] and the second between two questions; the less of it goes to questions, the longer they may be heard.
+/// For bounded durability, the longest time from the master's sample that a replica matches to the last write that
+/// other replicas report. It is [`LAG_BOUNDED`] plus one polling period. What the master's samples do not use of it is
+/// left for the replicas' reports.
 const LAG_TOLD: Duration = Duration::from_millis(2_200);
 
-/// The same from the question that this word answered, however long either was on its way: the most writes that a promoted
-/// replica may be known to lack.
+/// The same limit measured from the query for that sample, so that it includes network delay. A promoted replica is
+/// never known to lack writes from a longer period.
 const LAG_PROMISED: Duration = Duration::from_millis(2_500);
 
-/// What a master's heartbeat adds to its stream: `*1 $4 ping`. Every write is longer.
+/// The size of a replication heartbeat, `*1 $4 ping`. Every write is longer.
 const HEARTBEAT_BYTES: u64 = 14;
 
-/// How far the master had written at one moment.
+/// The master's offset at one moment.
 #[derive(Clone, Copy, Debug)]
 struct Sample {
-    /// After the beginning of time.
+    /// Measured from the start of the engine's clock.
     at: Duration,
-    /// Where its last write ends, at the latest.
+    /// An upper bound for the end of the last write in the reported stream.
     offset: u64,
-    /// When the master was asked, if it said so itself. By a replica's word it may have been any further.
+    /// When the query was sent, if the master itself replied. A replica's report is only a lower bound for the master's
+    /// offset.
     asked: Option<Duration>,
 }
 
-/// What was told of one history.
+/// The offset samples of one history.
 #[derive(Debug, Default)]
 pub(super) struct Written {
-    /// The oldest first. They reach just beyond [`LAG_MAX`], and hold all within [`LAG_TOLD`].
+    /// Oldest first. They include one sample older than [`LAG_MAX`], and all within [`LAG_TOLD`].
     samples: VecDeque<Sample>,
-    /// Until when a replica that told of more may have got writes, before it was to be asked again.
+    /// The latest time at which a replica that reported a new highest offset may have received writes, capped at its
+    /// next poll.
     told_until: Duration,
-    /// The [floor](Self::floor) until a sample is old enough: that of a record, or of the history before.
+    /// The [floor](Self::floor) until a sample is old enough. It comes from a record or from the previous history.
     first_floor: u64,
-    /// How far its stream went by the last word, with the heartbeats behind that write.
+    /// The highest reported offset, including heartbeats after the last write.
     streamed: Option<u64>,
 }
 
 impl Written {
-    /// All that is known is that so much was written long ago.
+    /// Starts from a persisted floor, without samples.
     pub(super) fn recall(floor: u64) -> Self {
         Self {
             first_floor: floor,
@@ -53,14 +60,14 @@ impl Written {
         }
     }
 
-    /// The master says how far it is, between a question and the arrival of its answer.
+    /// Records the master's own offset. `said` runs from the query to the arrival of the reply.
     pub(super) fn note(&mut self, said: Range<Duration>, offset: u64) {
         let offset = self.skip_heartbeat(offset);
         self.push(said.end, offset, Some(said.start));
     }
 
-    /// A replica says how far it is, which last heard the master at `heard` by its own word, and may have `until` then. That is
-    /// news only if nobody has told of as much.
+    /// Records a replica's offset, if it is higher than all samples. The replica reports that it last heard from the
+    /// master at `heard`, and may have done so as late as `until`.
     pub(super) fn note_at_least(&mut self, heard: Duration, until: Duration, offset: u64) {
         let offset = self.skip_heartbeat(offset);
         if self.samples.iter().all(|sample| sample.offset < offset) {
@@ -70,7 +77,8 @@ impl Written {
         }
     }
 
-    /// This history goes on from the one `before` at the offset `fork`: who was far behind there is so here.
+    /// Takes over the samples of the history `before`, which this one continues at offset `fork`. A replica that was
+    /// far behind there stays far behind.
     pub(super) fn inherit(&mut self, before: Self, fork: u64) {
         self.first_floor = self.first_floor.max(before.floor().min(fork));
         for Sample { at, offset, .. } in before.samples.into_iter().rev() {
@@ -79,25 +87,25 @@ impl Written {
         }
     }
 
-    /// Whether whoever has no more than `part` is known to lack what was written long before the master was last heard of.
+    /// Whether a server at offset `part` is known to lack writes made long before the newest sample.
     pub(super) fn is_outdated(&self, part: u64) -> bool {
         part < self.floor()
     }
 
-    /// How much is known to have been written that long before.
+    /// The offset known to have been written more than [`LAG_MAX`] before the newest sample.
     pub(super) fn floor(&self) -> u64 {
         let older = self.samples.iter().rfind(|it| self.age(it) > LAG_MAX);
         older.map_or(self.first_floor, |sample| sample.offset)
     }
 
-    /// Whether it is known to lack no more than may be lost where that is bounded. What was written while the master did not
-    /// tell of it may be of any age.
+    /// Whether offset `part` is known to be recent enough for bounded durability. Writes that the master has not
+    /// reported itself may be of any age.
     pub(super) fn is_within_bound(&self, part: u64) -> bool {
         let has_all = |last: &Sample| !is_written_between(part, last.offset);
         self.samples.back().is_some_and(has_all) || self.matches_recent_word(part)
     }
 
-    /// Whether the master said that it has no more than `part`, and was not heard of for long after that.
+    /// Whether the master reported an offset of at most `part` shortly before its last known activity.
     fn matches_recent_word(&self, part: u64) -> bool {
         let mut words = self.samples.iter().filter_map(|it| Some((it, it.asked?)));
         let last_word = words.clone().next_back();
@@ -110,7 +118,8 @@ impl Written {
             && self.told_until.max(last_word.at).saturating_sub(asked) <= LAG_PROMISED
     }
 
-    /// The stream goes to this offset. Returns where its last write ends, at the latest: two heartbeats are as long as a write.
+    /// Records that the stream has reached `offset`, and returns an upper bound for the end of its last write. Only a
+    /// single heartbeat can be skipped, because two are as long as a write.
     fn skip_heartbeat(&mut self, offset: u64) -> u64 {
         let is_idle = self
             .streamed
@@ -131,7 +140,7 @@ impl Written {
         }
     }
 
-    /// How long before the last one a sample was taken.
+    /// How much older a sample is than the newest one.
     fn age(&self, sample: &Sample) -> Duration {
         let last = self.samples.back().map_or(sample.at, |last| last.at);
         last.saturating_sub(sample.at)

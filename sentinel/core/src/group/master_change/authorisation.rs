@@ -1,26 +1,27 @@
-//! Whom the votes for a leader allow it to put in a lost master's place.
+//! Limits which server an elected leader may promote in a failover.
 //!
-//! Voters of a closed group refuse a nominee that they know to lag, which the candidate may not know. That would be in vain if the leader
-//! could then promote a node with less.
+//! In managed mode, a vote request names the server that the candidate intends to promote. Voters refuse if they know
+//! that it lags, which the candidate may not know. That check would be useless if the leader could then promote a
+//! server with less data.
 
 use crate::{
     group::{choice::GroupView, history::Position},
     info::Role,
 };
 
-/// What votes were asked for.
+/// What a candidate asks the voters to authorise.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Authorisation<N> {
-    /// Any node: stock's votes name none.
+    /// The promotion of any server. Redis Sentinel's vote requests name none.
     Free,
-    /// No node, since the master was not lost then, or nobody was fit.
+    /// No promotion, because the master was not down at the time or no server was eligible.
     Nobody,
-    /// This node, whose data ended there, or one with as much.
+    /// The promotion of this server, whose data ended at this position, or of one with at least as much data.
     Nominee(N, Option<Position>),
 }
 
 impl<N: Copy + Ord> Authorisation<N> {
-    /// That which a candidate of a closed group asks for now.
+    /// What a candidate in managed mode asks for now.
     pub(crate) fn of(group: &GroupView<'_, N>) -> Self {
         let nominee = group.successor(None).filter(|_| group.agreed_down);
         let said = nominee.and_then(|node| group.nodes.get_key_value(&node));
@@ -29,7 +30,7 @@ impl<N: Copy + Ord> Authorisation<N> {
         })
     }
 
-    /// The node that voters are told of.
+    /// The server that vote requests name.
     pub(crate) fn nominee(self) -> Option<N> {
         match self {
             Self::Nominee(node, _) => Some(node),
@@ -37,7 +38,8 @@ impl<N: Copy + Ord> Authorisation<N> {
         }
     }
 
-    /// Whether it allows to promote `target`. One that takes writes already was promoted by the votes for an earlier leader.
+    /// Whether `target` may be promoted. A server that is already a master may, because an earlier leader's votes
+    /// covered it.
     pub(super) fn covers(self, group: &GroupView<'_, N>, target: N) -> bool {
         group.nodes.get(&target).is_some_and(|said| match self {
             _ if said.info.role == Role::Master => true,

@@ -1,40 +1,41 @@
-//! When a former master disconnects the clients that came back to it: once every Duke names the new master.
+//! Decides when to disconnect a former master's clients for the second time after a switchover.
 //!
-//! Clients are first disconnected by the demotion. Those that ask a Duke at once get the old address, and some libraries stay
-//! there. The old master takes no writes by then, so nothing is lost by waiting.
+//! The demotion disconnects them first. Clients that ask a Duke at once still get the old address, and some libraries
+//! then stay there. They are disconnected again once every reachable Duke names the new master, or after a short
+//! timeout. The old master accepts no writes by then, so the wait loses nothing.
 
 use std::time::Duration;
 
 use crate::time::Time;
 
-/// How long the other Dukes' word is waited for.
+/// How long to wait for the other Dukes to name the new master.
 const PATIENCE: Duration = Duration::from_millis(50);
 
-/// A master that was told to follow nowhere, so that another may take its place.
+/// A master that was demoted so that another server can replace it.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) struct Old<T> {
-    /// Which one.
+    /// The server.
     pub(crate) at: T,
-    /// Its process, by `run_id`. Another one at its place may have lost the data.
+    /// Its `run_id`. A different process at the same address may have lost the data.
     pub(crate) process: String,
 }
 
-/// Clients of an old master that are still to be cut off.
+/// A pending disconnection of the old master's clients.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) struct Cut<T> {
     pub(crate) old: Old<T>,
-    /// Not later.
+    /// The deadline.
     pub(crate) until: Time,
 }
 
 impl<T> Cut<T> {
-    /// This Duke knows the new master since `now`.
+    /// `now` is when this Duke learned of the new master.
     pub(crate) fn new(now: Time, old: Old<T>) -> Self {
         let until = now.after(PATIENCE);
         Self { old, until }
     }
 
-    /// Whether they are to be cut off; `all_know` if every Duke in reach names the new master.
+    /// Whether to disconnect the clients now. `all_know` is whether every reachable Duke names the new master.
     pub(crate) fn is_due(&self, now: Time, all_know: bool) -> bool {
         all_know || now >= self.until
     }

@@ -1,22 +1,22 @@
-//! The time that clients are given before a succession which somebody ordered holds their writes.
+//! The notice period of a requested switchover, which gives clients time to prepare before their writes are paused.
 
 use std::time::Duration;
 
 use crate::time::Time;
 
-/// How much of it is left.
+/// The state of the notice period.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Notice {
-    /// It begins when the own vote is durable: before that nobody has an answer to the order.
+    /// It starts when this Duke's own vote is durable, because the request is not answered before then.
     Owed(Duration),
-    /// It ends then.
+    /// It ends at this time.
     Until(Time),
-    /// It is over, or nobody was promised any.
+    /// It has ended, or there was none.
     Over,
 }
 
 impl Notice {
-    /// When it ends, if it has begun.
+    /// When the period ends, if it is running.
     pub(super) fn end(self) -> Option<Time> {
         match self {
             Self::Until(end) => Some(end),
@@ -24,7 +24,7 @@ impl Notice {
         }
     }
 
-    /// Whether clients still have time, now that the own vote is durable.
+    /// Starts the period if necessary, and returns whether it is still running. Call this once the own vote is durable.
     pub(super) fn lasts(&mut self, now: Time) -> bool {
         let end = match *self {
             Self::Owed(span) => now.after(span),

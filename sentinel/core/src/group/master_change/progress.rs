@@ -1,4 +1,8 @@
-//! How a succession goes on: by what the group looks like, and by what nodes answer.
+//! The transitions of the failover and switchover state machine.
+//!
+//! Each call compares the current stage with a snapshot of the group or with a server's reply, and queues the next
+//! steps. A promotion counts only once the same process reports itself as a master. If it fails, a master that stepped
+//! down is promoted again, unless that could discard writes or conflict with another leader.
 
 use std::{fmt::Debug, time::Duration};
 
@@ -20,17 +24,18 @@ use crate::{
     time::Time,
 };
 
-/// How often nodes are set aside in one election: whoever turns up later than that is not waited for.
+/// How often servers are set aside in one election. A server that appears after that is not waited for.
 const ROUNDS: u32 = 3;
-/// How long a master that may have its role back is given to say so: a new connection, a login and a question, if it is far away.
-/// Well below the second for which voters wait for their leader.
+/// How long to wait for a master that may have been promoted again. It covers a connection, a login and a query over a
+/// slow network, and is well below the second for which voters wait for their leader.
 const MASTER_PATIENCE: Duration = Duration::from_millis(500);
 
 impl<N: Copy + Debug + Ord> MasterChange<N> {
-    /// Goes on as far as it can go now.
+    /// Advances the state machine as far as `group` allows.
     pub(crate) fn advance(&mut self, now: Time, group: &GroupView<'_, N>) {
         if self.is_needless(now, group) {
-            // Agreement also ends when others have replaced the master, or a witness has yet to speak.
+            // The quorum also ends when other Dukes have replaced the master, or a replica's confirmation is
+            // outstanding.
             let is_down = group.nodes.get(&group.master).is_some_and(|it| it.is_down);
             let event = if is_down {
                 "-failover-abort-not-elected"
@@ -49,8 +54,10 @@ impl<N: Copy + Debug + Ord> MasterChange<N> {
         }
     }
 
-    /// Whether the reason for an election is gone: the master is back, or others find it well. Once somebody was told
-    /// to become master, or to follow it no more, it is too late for that, and who slept gives up for that reason.
+    /// Whether the failover has lost its reason, because no quorum considers the master down any more.
+    ///
+    /// It is too late to stop once a server has been promoted or set aside. A Duke that has stalled gives up for that
+    /// reason instead.
     fn is_needless(&self, now: Time, group: &GroupView<'_, N>) -> bool {
         let until = match &self.state {
             State::Candidate(it) => Some(it.until),
@@ -87,8 +94,7 @@ impl<N: Copy + Debug + Ord> MasterChange<N> {
         };
         let (epoch, own, round, timed_out) = (it.epoch, it.own, it.round, now >= it.until);
         let durable = group.durable >= own;
-        // Who was set aside had just said how much it has: it may have more than the others, and is waited for until it is
-        // found down.
+        // A server that was set aside responded a moment ago and may have the most data. Wait for it until it is down.
         let is_there = |node: &N| group.nodes.get(node).is_some_and(|said| !said.is_down);
         let waits = (round > 0 && it.asked.iter().any(is_there))
             || group.has_unheard_claim()
@@ -106,7 +112,7 @@ impl<N: Copy + Debug + Ord> MasterChange<N> {
         }
     }
 
-    /// Promotes whoever has the best claim. A living master is asked to make way.
+    /// Selects the best server and promotes it. If the master is running, starts a switchover instead.
     fn choose(
         &mut self,
         now: Time,
@@ -117,11 +123,11 @@ impl<N: Copy + Debug + Ord> MasterChange<N> {
             || (self.cause == Cause::Order && group.agreed_down)
             || group.broken.is(Mutant::PromoteAtOnce);
         let alive = !lost && group.has_living_master();
-        // Whoever is back or was found meanwhile is set aside, too.
+        // Servers that have returned or been discovered meanwhile are set aside too.
         let may_confirm = lost && group.needs_witnesses() && group.may_confirm(epoch);
         let is_early = may_confirm && round < ROUNDS;
         let chosen = match self.aim.filter(|_| alive) {
-            // It may have been replaced long ago, by a leader whom this Duke has not heard of.
+            // A leader that this Duke has not heard of may have replaced this master long ago.
             _ if alive && !group.has_witnesses() => None,
             Some(aim) => Some(aim).filter(|aim| group.may_inherit(aim)),
             None if alive => group.best(),
@@ -159,7 +165,7 @@ impl<N: Copy + Debug + Ord> MasterChange<N> {
         }
     }
 
-    /// Takes the next step of moving a living master, if it may be taken now.
+    /// Takes the next step of a switchover, if one is due.
     fn hand_over(&mut self, now: Time, group: &GroupView<'_, N>) {
         if let State::HandingOver(it) = &mut self.state {
             let both = switchover::Pair::of(group, &it.master, &it.target);
@@ -208,7 +214,7 @@ impl<N: Copy + Debug + Ord> MasterChange<N> {
         }
     }
 
-    /// Gives a node another role, and asks it behind that what it is.
+    /// Changes a server's role, and then queries it for the result.
     fn order(&mut self, epoch: u64, node: N, role: [&'static str; 2], besides: Besides) {
         let order = Step::Order {
             node,
@@ -219,7 +225,7 @@ impl<N: Copy + Debug + Ord> MasterChange<N> {
         self.request([order, Step::AskAnew(node)]);
     }
 
-    /// Tells a node to become master; `old` made way for it.
+    /// Promotes `target`. `old` is the master that stepped down for it, if any.
     fn promote(
         &mut self,
         now: Time,
@@ -257,7 +263,7 @@ impl<N: Copy + Debug + Ord> MasterChange<N> {
         }));
     }
 
-    /// Goes by what the node says that was told to become master.
+    /// Checks the progress of a promotion against the servers' fresh `INFO`.
     fn wait_promoted(&mut self, now: Time, group: &GroupView<'_, N>) {
         let State::Promoting(it) = &self.state else {
             return;
@@ -265,10 +271,10 @@ impl<N: Copy + Debug + Ord> MasterChange<N> {
         let (epoch, target, is_late) = (it.epoch, it.target, now >= it.until);
         if let (Answer::Proving, Some(old)) = (it.answer, &it.old) {
             let said = group.fresh(&old.at);
-            // It followed nowhere until it was told to follow the new master. Once it loads that one's data it has none
-            // of its own to go back to.
+            // The old master had no master until it was pointed at the new one. Once it loads that one's data, it has
+            // none of its own to go back to.
             let follows = said.is_some_and(|said| said.loading || said.role.is_in_touch());
-            // It lacks next to nothing: who gives it everything anew has refused it that little.
+            // It lacks almost nothing, so a full sync means that the new master has refused a partial one.
             let is_refused = said.is_some_and(|said| said.copying);
             if follows {
                 let old = old.clone();
@@ -286,7 +292,7 @@ impl<N: Copy + Debug + Ord> MasterChange<N> {
         };
         let is_other = !it.process.is_empty() && info.run_id != it.process;
         match (it.answer, info.role == Role::Master) {
-            // It restarted meanwhile: what it holds now, if anything, is not what it was chosen for.
+            // The target has restarted, and may no longer have the data for which it was selected.
             _ if is_other => self.abort_promotion(now, group),
             (Answer::Obeyed | Answer::Lost, true) => {
                 let old = it.old.clone();
@@ -299,7 +305,7 @@ impl<N: Copy + Debug + Ord> MasterChange<N> {
             _ if is_late || group.is_taken(&target, epoch) => {
                 self.abort_promotion(now, group);
             }
-            // The order was lost with the connection.
+            // The command was lost with the connection.
             (Answer::Lost, false) => {
                 let old = it.old.clone();
                 self.promote(now, group, epoch, target, old);
@@ -308,7 +314,7 @@ impl<N: Copy + Debug + Ord> MasterChange<N> {
         }
     }
 
-    /// Has the old master follow the new one before anybody hears of that.
+    /// Points the old master at the new one before the change is announced.
     fn prove(&mut self, now: Time, old: N, target: N) {
         if let State::Promoting(it) = &mut self.state {
             it.await_proof(now);
@@ -320,7 +326,7 @@ impl<N: Copy + Debug + Ord> MasterChange<N> {
         }
     }
 
-    /// There is a new master.
+    /// Completes the promotion of `by`.
     fn conclude(&mut self, epoch: u64, by: N, old: Option<Old<N>>) {
         self.publish("+promoted-slave", Some(by));
         self.publish("+failover-state-reconf-slaves", None);
@@ -336,7 +342,7 @@ impl<N: Copy + Debug + Ord> MasterChange<N> {
         let proved = old.as_ref().filter(|_| it.answer == Answer::Proving);
         let proved = proved.map(|old| old.at);
         self.undo(now, group, epoch, target, old);
-        // Nobody heard of it as a master. But it stays one unless the old one gets its role back.
+        // The target was never announced. It is demoted only if the old master is being promoted again.
         let last = match proved.filter(|_| self.is_on()) {
             Some(master) => Step::Follow {
                 node: target,
@@ -347,7 +353,7 @@ impl<N: Copy + Debug + Ord> MasterChange<N> {
         self.request([last]);
     }
 
-    /// The target does not become master: the old one, if it made way, gets its role back.
+    /// Gives up on the target. If the old master has stepped down, it is promoted again where that is safe.
     fn undo(
         &mut self,
         now: Time,
@@ -358,12 +364,12 @@ impl<N: Copy + Debug + Ord> MasterChange<N> {
     ) {
         self.publish("-failover-abort-slave-timeout", None);
         self.spare(target);
-        // Who slept cannot know whether another leader has promoted somebody for whom the old master made way.
+        // After a stall, another leader may already have replaced the master that stepped down.
         let is_late = self
             .deadline()
             .is_some_and(|until| now.since(until) > LAPSE);
-        // Only the process that made way is sure to have all that it had: if that one cannot be reached, or another leader
-        // has set it aside, the group has no master, and a new election finds one.
+        // Only the process that stepped down is certain to have all the data. If it is unreachable or another leader
+        // has set it aside, the group stays without a master until a new election.
         let same = |old: &Old<N>| {
             let said = group.fresh(&old.at);
             let same = said.is_some_and(|said| said.run_id == old.process);
@@ -383,9 +389,9 @@ impl<N: Copy + Debug + Ord> MasterChange<N> {
         self.begin_promotion(now, group, epoch, (old.at, Besides::default()), None);
     }
 
-    // --- what nodes answer ---
+    // --- replies from servers ---
 
-    /// The master answered, asked in this epoch, whether it holds its clients' writes.
+    /// Handles the master's reply to the `CLIENT PAUSE` that was sent in `in_epoch`.
     pub(crate) fn hold_answered(
         &mut self,
         now: Time,
@@ -406,7 +412,7 @@ impl<N: Copy + Debug + Ord> MasterChange<N> {
         }
     }
 
-    /// A node answered the transaction that gives it another role in this epoch.
+    /// Handles a server's reply to the role change that was sent in `in_epoch`.
     pub(crate) fn role_answered(
         &mut self,
         now: Time,
@@ -415,7 +421,7 @@ impl<N: Copy + Debug + Ord> MasterChange<N> {
         reply: &Frame,
     ) {
         let is_to_yield = self.heir().is_some() && self.awaits(node, in_epoch);
-        // What it says of itself behind that counts, unless it refused.
+        // Unless the demotion failed, the `INFO` that follows it decides the next step.
         if is_to_yield && !ended_a_term(reply) {
             let refusal = refusal(reply);
             tracing::warn!(
@@ -443,7 +449,7 @@ impl<N: Copy + Debug + Ord> MasterChange<N> {
         }
     }
 
-    /// The order to become master was taken back before it left for this node.
+    /// Gives up if the promotion of `node` was withdrawn before it was sent.
     pub(crate) fn order_unsent(&mut self, node: N) {
         let is_unsent = matches!(&self.state, State::Promoting(it)
             if it.answer == Answer::Awaited && it.target == node);
@@ -452,16 +458,16 @@ impl<N: Copy + Debug + Ord> MasterChange<N> {
         }
     }
 
-    /// The connection to a node was lost; `stood` if there was one.
+    /// Handles a lost or failed connection to `node`. `stood` is whether it had been established.
     pub(crate) fn link_lost(&mut self, now: Time, group: &GroupView<'_, N>, node: N, stood: bool) {
         self.heard(node);
         match &mut self.state {
             State::Promoting(it) if it.target == node && stood => {
-                // It may have obeyed and died, obeyed and closed, or never have heard: it is asked.
+                // The server may or may not have run the command. Its next `INFO` will show which.
                 it.link_lost();
             }
             State::Promoting(it) if it.target == node => self.abort_promotion(now, group),
-            // One that stood is made anew at once: a target that has only hung up is back within the move.
+            // An established connection is retried at once, so a target that only closed it returns in time.
             State::HandingOver(it) if it.target == node && !stood => {
                 let next = it.plan.target_lost();
                 self.take(now, group, next);

@@ -1,4 +1,7 @@
-//! Whom a leader asks before it chooses a successor, and whose answers it waits for.
+//! Queries the servers before a leader selects one, and decides whose replies to wait for.
+//!
+//! The first round only requests fresh `INFO`. Where replicas confirm writes, later rounds first detach the witnesses,
+//! so that their offsets can no longer change.
 
 use std::{collections::BTreeSet, fmt::Debug};
 
@@ -44,8 +47,8 @@ impl<N: Copy + Debug + Ord> MasterChange<N> {
         }));
     }
 
-    /// Asks the nodes how much they have, and returns those that are waited for. If another one comes back, what it said before
-    /// does not count.
+    /// Requests fresh `INFO` from the servers, and returns those to wait for. The others' earlier replies are
+    /// invalidated too, in case they return.
     fn ask_anew(&mut self, group: &GroupView<'_, N>) -> BTreeSet<N> {
         let mut awaited = BTreeSet::new();
         for (node, said) in &group.nodes {
@@ -53,7 +56,7 @@ impl<N: Copy + Debug + Ord> MasterChange<N> {
             if (said.is_linked && !said.is_down) || (is_master && self.awaits_master(group, said)) {
                 awaited.insert(*node);
             } else if is_master && matches!(group.order, Order::Stock(_)) {
-                // Where no history is kept only its last word tells that it made way, and with how much.
+                // In standalone mode, only the master's last reply shows that it stepped down, and at which offset.
                 continue;
             }
             self.request([Step::AskAnew(*node)]);
@@ -61,16 +64,16 @@ impl<N: Copy + Debug + Ord> MasterChange<N> {
         awaited
     }
 
-    /// Whether the master will answer although it is out of reach or counts as down.
+    /// Whether the master is expected to reply although it is disconnected or counts as down.
     fn awaits_master(&self, group: &GroupView<'_, N>, said: &NodeView<'_>) -> bool {
-        // Its connection may just have been cut, with those of all clients.
+        // Our connection may just have been closed together with those of all clients.
         let is_moved = self.cause != Cause::Outage && !said.is_down;
         let has_lost_role =
             matches!(group.order, Order::History(master_role) if master_role != MasterRole::Holds);
         is_moved || (has_lost_role && said.is_linked)
     }
 
-    /// Detaches all that have the group's data, a master in reach included, and asks them behind that. Returns who they are.
+    /// Detaches all witnesses, including a reachable master, and then queries them. Returns those servers.
     fn set_aside(&mut self, group: &GroupView<'_, N>, mark: Mark) -> BTreeSet<N> {
         let nodes: BTreeSet<N> = group.witnesses().map(|(node, _)| node).collect();
         for node in &nodes {

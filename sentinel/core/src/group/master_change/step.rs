@@ -1,42 +1,43 @@
-//! What a succession wants done, and what it has to tell the next one.
+//! The outputs of the failover and switchover state machine: steps for the caller to carry out, and failures that
+//! affect the next attempt.
 
 use std::time::Duration;
 
 use super::{cut::Old, transaction::Besides};
 use crate::info::aside::Mark;
 
-/// What is to be done next.
+/// An action for the caller to carry out.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) enum Step<N> {
-    /// Have this node follow nothing, by an address that bears this mark, and cut its other clients off. That also drops any
-    /// order that is still on its way from a Duke that has not heard of this election.
+    /// Detach this server by pointing it at the mark's address, and disconnect its other clients. That also discards
+    /// any command in flight from a Duke that has not heard of this election.
     SetAside(N, Mark),
-    /// Ask this node what it is.
+    /// Request this server's `INFO`.
     Ask(N),
-    /// The same, and only what it says from now on counts.
+    /// Request this server's `INFO`, and disregard replies to earlier requests.
     AskAnew(N),
-    /// Have the master hold its clients' writes for so long. The epoch comes back with the answer.
+    /// Pause writes on the master for `span`. Pass the epoch back with the reply.
     Hold {
         master: N,
         span: Duration,
         epoch: u64,
     },
-    /// Have this node hold its clients' writes no longer, which it does since this epoch.
+    /// End the pause that was started on this server in `epoch`.
     Release { node: N, epoch: u64 },
-    /// Give this node another role, in one transaction. The epoch comes back with the answer.
+    /// Change this server's role in one transaction. Pass the epoch back with the reply.
     Order {
         node: N,
         role: [&'static str; 2],
         besides: Besides,
         epoch: u64,
     },
-    /// Have a node follow another one.
+    /// Make `node` replicate from `master`.
     Follow { node: N, master: N },
-    /// Publish an event about a node, or about the master.
+    /// Publish an event about a server, or about the master if none is given.
     Publish(&'static str, Option<N>),
-    /// See that no order that was given to this node arrives late.
+    /// Ensure that no command already sent to this server can arrive late.
     Withdraw(N),
-    /// This node is the master, in this epoch; the old one made way for it, or did not.
+    /// Record `by` as the master of `epoch`. `old` is the master that stepped down for it, if any.
     Replace {
         by: N,
         epoch: u64,
@@ -44,11 +45,12 @@ pub(crate) enum Step<N> {
     },
 }
 
-/// What the next attempt has to know.
+/// A failure that affects the next attempt.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Setback<N> {
-    /// This node did not become master when it was to.
+    /// This server could not be promoted.
     Unfit(N),
-    /// It came to nothing. If that is because whom it chose cannot be promoted, the next one may come at once.
+    /// The attempt failed. `retries_soon` means that the selected server was the cause, so the next attempt may start
+    /// at once.
     Failed { retries_soon: bool },
 }

@@ -1,29 +1,32 @@
-//! A planned move of the master, step by step, so that no acknowledged write is lost.
+//! Moves the master role from a running server to a replica without losing an acknowledged write.
 //!
 //! ```text
-//!                target keeps up      target has all      old master follows nowhere
+//!                target keeps up      target has all      old master is demoted
 //!   CatchingUp ────────────────▶ Holding ────────▶ Demoting ────────▶ Draining ──▶ promote the target
-//!       ▲   │                     │   │ no help        │ refused         │ it lacks something
+//!       ▲   │                     │   │ master fails   │ refused         │ target lacks writes
 //!       │   │ not in time         │   │                ▼                 ▼
-//!       │   └──▶ abandon ◀────────│───┴─────────── abandon          give the old master its role back
+//!       │   └──▶ abandon ◀────────│───┴─────────── abandon          promote the old master again
 //!       └──── Resting ◀───────────┘ too slow
 //! ```
 //!
-//! 1. Writes flow. The target must reach, within half a pause, what the master has now: whoever lags is waited for
-//!    while writes flow.
-//! 2. The master holds its clients' writes (`CLIENT PAUSE … WRITE`, since Redis 6.2) and says where its stream ends.
-//!    The stream to the replicas is not held, so the target has the last write a moment later; only the master would
-//!    learn of it late. The target itself is asked.
-//! 3. The old master first: while the pause certainly still holds, it is told to follow nowhere, and disconnects its
-//!    clients. From then on it takes no write, whatever happens to its leader. It says where its stream ends now.
-//! 4. If the target has that, too, it is promoted. If not, or if the promotion fails, the old master gets its role
-//!    back in the same epoch, and writes resume. Before step 3 nothing has changed, and a pause ends by itself.
+//! 1. While writes continue, the target must reach the master's current offset within half the length of a pause. A
+//!    lagging target is thus waited for without blocking clients.
+//! 2. The master pauses writes (`CLIENT PAUSE … WRITE`, since Redis 6.2) and reports its offset. Replication continues,
+//!    so the target has the last write a moment later. The leader asks the target directly, because the master learns
+//!    of that late.
+//! 3. While the pause is certain to be active, the master is made a replica of an unused address and disconnects its
+//!    clients. From then on it accepts no write, even if the leader fails. It reports its final offset.
+//! 4. If the target has reached that offset, it is promoted. If not, or if the promotion fails, the old master is
+//!    promoted again in the same epoch, and writes resume.
 //!
-//! A server that cannot hold writes is demoted while they flow, and cuts its clients off in the same transaction:
-//! what it has answered by then is on its way to the target. That is the best there is, but no promise.
+//! Nothing needs undoing before step 3, because a pause expires by itself.
 //!
-//! Decides every step for both kinds of groups. It knows no addresses and sends nothing; whoever leads carries out
-//! what [`Switchover::advance`] says, and tells it what the two servers say of themselves.
+//! If the [`Terms`] allow it, a master that cannot pause writes is demoted while they continue, and disconnects its
+//! clients in the same transaction. The writes that it has acknowledged are then on their way to the target, but may
+//! still be lost.
+//!
+//! Managed and standalone mode share this module, which knows no addresses and sends nothing. The leader passes both
+//! servers' `INFO` to [`Switchover::advance`], and carries out the result.
 
 use std::time::Duration;
 
@@ -38,65 +41,65 @@ use crate::{
     time::Time,
 };
 
-/// How soon the target is asked again how much it has.
+/// How often the target's offset is polled.
 pub(crate) const POLL: Duration = Duration::from_millis(3);
-/// How long writes stand still at least before the master makes way, in a coordinated switchover: time for the replies to
-/// the last writes to leave before the connections are closed.
+/// The minimum pause before the demotion in a coordinated switchover. It lets the replies to the last writes leave
+/// before the connections are closed.
 const STANDSTILL: Duration = Duration::from_millis(30);
-/// How long writes flow between two attempts.
+/// How long writes continue between two attempts to pause.
 const REST: Duration = Duration::from_millis(500);
-/// How long a master may take to say that it follows nowhere.
+/// How long the master may take to confirm its demotion.
 const DEMOTION_PATIENCE: Duration = Duration::from_millis(500);
 /// How long the target may take to read what the old master sent before it was demoted.
 const DRAIN_PATIENCE: Duration = Duration::from_millis(100);
 
-/// What is to be done next.
+/// The leader's next action.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Next {
-    /// Nothing, until somebody says something or [`Switchover::deadline`] comes.
+    /// Wait for a reply or for [`Switchover::deadline`].
     Wait,
-    /// Ask the master anew where its stream ends.
+    /// Request a fresh offset from the master.
     AskMaster,
-    /// Ask the target how much it has, without waiting for its turn.
+    /// Request the target's offset now, ahead of the next poll.
     AskTarget,
-    /// Have the master hold its clients' writes for so long, and ask it behind that where its stream ends.
+    /// Pause writes on the master for this long, and then request its offset.
     Hold(Duration),
-    /// Have it hold them no longer.
+    /// End the pause.
     Release,
-    /// Tell the master to follow nowhere, and ask it behind that.
+    /// Demote the master, and then request its `INFO`.
     Demote {
-        /// Its clients' writes are held.
+        /// Writes are paused.
         held: bool,
-        /// Writes may be held since an attempt before: in the same transaction no longer.
+        /// An earlier attempt's pause may still be active, and must be ended in the same transaction.
         unpause: bool,
     },
     /// Promote the target.
     Promote,
-    /// Make the old master a master again.
+    /// Promote the old master again.
     GiveBack,
-    /// Leave everything as it is, for this reason.
+    /// Give up without changing any role, for this reason.
     Abandon(Why),
 }
 
-/// Why a move is abandoned.
+/// Why a switchover is abandoned.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Why {
-    /// The master does not answer, is not the master any more, or does not hold writes.
+    /// The master does not respond, is no longer a master, or does not pause writes.
     Master,
-    /// The target lags or is lost.
+    /// The target lags, is unreachable, or is no longer eligible.
     Target,
-    /// This Duke slept, or another one is elected.
+    /// This Duke has stalled, or another one was elected.
     Lapse,
 }
 
-/// What the two servers say of themselves, as far as they said it since they were last asked anew.
+/// The fresh `INFO` of the master and the target, where there is any.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Pair<'a> {
     pub(super) master: Option<&'a Info>,
-    /// Whether it is found down.
+    /// Whether the master counts as down.
     pub(super) master_down: bool,
     pub(super) target: Option<&'a Info>,
-    /// A rule that is broken on purpose: whether the pause still holds is not minded.
+    /// A deliberate fault for the simulator: ignore whether the pause is still active.
     pub(super) careless: bool,
 }
 
@@ -110,48 +113,48 @@ impl<'a> Pair<'a> {
         }
     }
 
-    /// Whether the target is in touch with the master and has everything up to `end`.
+    /// Whether the target is connected to the master and has reached offset `end`.
     fn keeps_up(self, end: u64) -> bool {
         self.target
             .is_some_and(|target| target.role.is_in_touch() && has(target, self.master, end))
     }
 }
 
-/// How far it is.
+/// The stage of a switchover.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum Step {
-    /// Writes flow. The master's stream ended at `mark` then, once that is known.
+    /// Writes continue. `mark` is the master's offset at `since`, once that is known.
     CatchingUp { since: Time, mark: Option<u64> },
-    /// The pause was asked for then; the stream ends at `end`, once that is known.
+    /// The pause was requested at `sent`. `end` is the master's offset during it, once that is known.
     Holding { sent: Time, end: Option<u64> },
-    /// Writes flow again for a while.
+    /// Writes continue for a while before the next attempt.
     Resting { until: Time },
-    /// The master was told to follow nowhere; the target had everything up to `end` before.
+    /// The demotion has been sent. The target had reached `end` before that.
     Demoting { end: u64, held: bool, until: Time },
-    /// It does, and its stream ends at `end` for good.
+    /// The master is demoted, and `end` is its final offset.
     Draining { end: u64, held: bool, until: Time },
 }
 
-/// A planned move as its leader goes through it.
+/// The leader's state during a switchover.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(super) struct Switchover {
-    /// How long writes may be held at a time; none if the master cannot hold them.
+    /// The length of one pause. `None` if the master cannot pause writes.
     hold: Option<Duration>,
-    /// Whether nobody may notice that they were held.
+    /// Whether the switchover is coordinated, so that the pause lasts at least [`STANDSTILL`].
     strict: bool,
-    /// Whether writes must be held.
+    /// Whether the switchover fails if writes cannot be paused.
     holds: bool,
-    /// Whether the target is promoted without the master's help, if that does not answer.
+    /// Whether the target is promoted even if the master does not respond.
     insists: bool,
-    /// Until when the target may catch up.
+    /// The deadline for the target to catch up.
     limit: Time,
-    /// The master's and the target's process.
+    /// The run IDs of the master and the target.
     processes: [String; 2],
     step: Step,
 }
 
 impl Switchover {
-    /// Begins, and is to be told next where the master's stream ends: it is to be asked anew.
+    /// Starts a switchover. The caller must then request fresh `INFO` from the master.
     pub(super) fn begin(
         now: Time,
         cause: Cause,
@@ -173,12 +176,12 @@ impl Switchover {
         }
     }
 
-    /// Whether the order to follow nowhere has left.
+    /// Whether the demotion has been sent.
     pub(super) fn has_demoted(&self) -> bool {
         matches!(self.step, Step::Demoting { .. } | Step::Draining { .. })
     }
 
-    /// The old master, which is `at`, if it was told to make way.
+    /// Describes the old master, which is `at`, if its demotion has been sent.
     pub(super) fn made_way<T>(&self, at: T) -> Option<Old<T>> {
         self.has_demoted().then(|| Old {
             at,
@@ -186,7 +189,7 @@ impl Switchover {
         })
     }
 
-    /// Whether the master may be holding writes.
+    /// Whether writes may be paused on the master.
     pub(super) fn may_hold(&self) -> bool {
         match self.step {
             Step::Holding { .. } => true,
@@ -195,7 +198,7 @@ impl Switchover {
         }
     }
 
-    /// Sentinel's word for it.
+    /// Redis Sentinel's name for the stage, as in `failover-state`.
     pub(super) fn word(&self) -> &'static str {
         match self.step {
             Step::CatchingUp { .. } | Step::Resting { .. } => "select_slave",
@@ -205,7 +208,7 @@ impl Switchover {
         }
     }
 
-    /// When something is to be done, if nothing is heard before.
+    /// When the current stage times out.
     pub(super) fn deadline(&self) -> Time {
         match self.step {
             Step::CatchingUp { .. } => self.limit,
@@ -216,14 +219,14 @@ impl Switchover {
         }
     }
 
-    /// Half of a pause: for the target to have everything. The other half is for the order to follow nowhere, so
-    /// that it arrives while the pause, whose end the master counts from its own beginning, still holds.
+    /// Half of a pause, in which the target must catch up. The other half is a margin for the demotion to arrive before
+    /// the pause expires.
     fn half(&self) -> Duration {
         let hold = self.hold.unwrap_or_default();
         hold.checked_div(2).unwrap_or_default()
     }
 
-    /// Goes on as far as it can go now, and says what is to be done for it; to be called again after that.
+    /// Advances as far as possible, and returns the next action. Call it again after carrying that out.
     pub(super) fn advance(&mut self, now: Time, pair: Pair<'_>) -> Next {
         if now.since(self.deadline()) > LAPSE && !pair.careless {
             self.forget_old_pause(now);
@@ -249,10 +252,11 @@ impl Switchover {
         }
     }
 
-    /// A pause that has run out is not ended any more: whoever holds writes by now is another leader, or the master's agent.
+    /// Forgets a pause that has expired, so that it is not ended explicitly. Any pause by now belongs to another leader
+    /// or to the master's agent.
     fn forget_old_pause(&mut self, now: Time) {
         let span = self.hold.unwrap_or_default();
-        // The last one was asked for when the step began, or before.
+        // The last pause was requested no later than the start of this stage.
         let lasts = |until: Time, patience| now.after(patience).since(until) <= span;
         match &mut self.step {
             Step::Holding { sent, .. } if now.since(*sent) > span => {
@@ -324,7 +328,8 @@ impl Switchover {
             return self.demote(now, end, true);
         }
         if now < self.deadline() || pair.careless {
-            // The last write has left for the target by now, and may not have when that was asked.
+            // The last write has been sent to the target by now, but may not have been when the target was last
+            // queried.
             return if is_news { Next::AskTarget } else { Next::Wait };
         }
         if end.is_none() || now.after(REST) >= self.limit {
@@ -348,7 +353,7 @@ impl Switchover {
         (end, held, until): (u64, bool, Time),
     ) -> Next {
         match pair.master {
-            // Asked behind the order: what it says now is what came of it.
+            // This `INFO` was requested after the demotion, so it shows the result.
             Some(master) if master.role.is_blank() && master.run_id == self.processes[0] => {
                 let end = if pair.careless { end } else { master.offset };
                 let until = now.after(DRAIN_PATIENCE);
@@ -370,7 +375,7 @@ impl Switchover {
         if target.is_some_and(|target| has(target, pair.master, end)) {
             return Next::Promote;
         }
-        // Whose connection ended has read everything there was.
+        // A replica whose link has closed has read everything that was sent.
         let drained = target.is_some_and(|target| !target.role.is_in_touch());
         match target {
             Some(target) if self.hold.is_none() && (drained || now >= until) => {
@@ -386,7 +391,7 @@ impl Switchover {
         }
     }
 
-    /// The master answered with this `error` that it does not hold writes: nothing of it was done.
+    /// Handles the master's rejection of the pause with `error`.
     pub(super) fn refused_to_hold(
         &mut self,
         now: Time,
@@ -397,7 +402,8 @@ impl Switchover {
             return Next::Wait;
         }
         self.hold = None;
-        // A script ends, and may have written more than the target reads in the time that a move without a pause gives it.
+        // A running script will finish, and may have written more than the target can read in a switchover without a
+        // pause.
         let is_passing = error.starts_with(b"BUSY") && !self.insists;
         if self.holds || is_passing {
             return Next::Abandon(Why::Master);
@@ -405,7 +411,7 @@ impl Switchover {
         self.demote(now, target.map_or(0, |target| target.offset), false)
     }
 
-    /// The master answered that it does not make way: no order is under way any more, but it may hold writes.
+    /// Records that the master rejected its demotion. No command is in flight any more, but writes may still be paused.
     pub(super) fn refused_to_yield(&mut self) {
         if let Step::Demoting { end, held, until } = self.step {
             self.step = if held {
@@ -417,11 +423,11 @@ impl Switchover {
         }
     }
 
-    /// No connection to the target can be made.
+    /// The next action when the target cannot be reached.
     pub(super) fn target_lost(&self) -> Next {
         match self.step {
             Step::Draining { .. } => Next::GiveBack,
-            // Whether it follows nowhere by now is found out first.
+            // First find out whether the master has been demoted.
             Step::Demoting { .. } => Next::Wait,
             Step::CatchingUp { .. } | Step::Holding { .. } | Step::Resting { .. } => {
                 Next::Abandon(Why::Target)
@@ -438,7 +444,7 @@ impl Switchover {
         }
     }
 
-    /// There is no time left. Nobody insists on a target that lags: what it lacks would be lost.
+    /// Handles a timeout. A lagging target is never promoted by force, because the writes that it lacks would be lost.
     fn exhausted(&mut self, now: Time, why: Why) -> Next {
         if self.insists && why == Why::Master {
             self.demote(now, 0, false)
@@ -447,7 +453,7 @@ impl Switchover {
         }
     }
 
-    /// The master is found down before anything was changed.
+    /// Handles a master that goes down before its demotion.
     fn without_master(&self) -> Next {
         if self.insists {
             tracing::warn!(
@@ -463,14 +469,14 @@ impl Switchover {
         info.role == Role::Master && info.run_id == self.processes[0]
     }
 
-    /// Whether the target is another process, or wants to be no master, as its agent has it say when it is about to stop.
+    /// Whether the target has restarted or has priority 0, which its agent sets when it is about to stop.
     fn is_target_unfit(&self, pair: Pair<'_>) -> bool {
         pair.target
             .is_some_and(|target| target.run_id != self.processes[1] || target.priority == 0)
     }
 }
 
-/// Whether it has everything up to `end` of the master's history, as far as the two name theirs.
+/// Whether `target` has synced up to offset `end`, and shares the master's replication history if that is known.
 fn has(target: &Info, master: Option<&Info>, end: u64) -> bool {
     let same = master
         .is_none_or(|master| !master.lineage.is_known() || target.lineage.meets(&master.lineage));

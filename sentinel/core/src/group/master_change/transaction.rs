@@ -1,33 +1,34 @@
-//! The transaction that gives a server another role: which commands, and in what order.
+//! Builds the `MULTI` transaction that changes a server's role, and interprets its reply.
 //!
-//! One for every role there is to give, in both kinds of groups. Whatever cuts clients off comes behind the new role,
-//! so that nobody is back before it; what wakes those whose writes were held comes last.
+//! Managed and standalone mode use it for promotions, demotions and repointing. The order of the commands matters.
+//! Clients are disconnected after the role has changed, so that none can reconnect to the old role. Paused writes are
+//! released last, when their clients are gone.
 
 use duke_resp::{Bytes, Frame};
 
 use crate::info::{self, Role};
 
-/// Where a server that follows nothing looks for its master: nobody listens there.
+/// The placeholder master of a replica that must not replicate. Nothing listens at this address.
 pub(crate) const NOWHERE: [&str; 2] = ["127.0.0.1", "1"];
-/// To be a master, as `REPLICAOF` says it.
+/// The arguments of `REPLICAOF` that promote a server.
 pub(crate) const NO_ONE: [&str; 2] = ["NO", "ONE"];
 
-/// What goes before the transaction of a master whose writes are not held. Above its `maxmemory` a master of Redis 7.0 or 7.2
-/// refuses every command of a transaction, unless it holds writes.
+/// Sent before the transaction to a master whose writes are not paused. Above `maxmemory`, a Redis 7.0 or 7.2 master
+/// rejects every command of a transaction unless writes are paused.
 pub(crate) const PRELUDE: [&str; 4] = ["CLIENT", "PAUSE", "50", "WRITE"];
 
-/// What belongs to the transaction besides the role.
+/// The optional parts of the transaction.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub(crate) struct Besides {
-    /// The server keeps the role in its configuration file.
+    /// Save the new role in the server's configuration file.
     pub(crate) rewrite: bool,
-    /// Clients are cut off: they are to ask for the master anew.
+    /// Disconnect clients, so that they look up the master again.
     pub(crate) cut: bool,
-    /// Clients' writes are held no longer.
+    /// End a pause of writes.
     pub(crate) unpause: bool,
 }
 
-/// A command that belongs to the transaction besides the role.
+/// One optional command of the transaction.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub(crate) enum Courtesy {
     Rewrite,
@@ -36,7 +37,7 @@ pub(crate) enum Courtesy {
 }
 
 impl Courtesy {
-    /// What it is called.
+    /// The command and its subcommand.
     pub(crate) fn words(self) -> [&'static str; 2] {
         match self {
             Self::Rewrite => ["CONFIG", "REWRITE"],
@@ -45,7 +46,7 @@ impl Courtesy {
         }
     }
 
-    /// Which one a command is, if it is any.
+    /// The optional command that `words` start with, if any.
     pub(crate) fn of(words: &[&str]) -> Option<Self> {
         let all = [Self::Rewrite, Self::Cut, Self::Unpause];
         all.into_iter().find(|it| words.starts_with(&it.words()))
@@ -53,14 +54,14 @@ impl Courtesy {
 }
 
 impl Besides {
-    /// Clients are cut off, and no more.
+    /// Only disconnects clients.
     pub(crate) const CUT: Self = Self {
         rewrite: false,
         cut: true,
         unpause: false,
     };
 
-    /// The same but for this.
+    /// A copy without the command `what`.
     pub(crate) fn without(mut self, what: Courtesy) -> Self {
         match what {
             Courtesy::Rewrite => self.rewrite = false,
@@ -71,10 +72,10 @@ impl Besides {
     }
 }
 
-/// Whether a server that was told to follow nowhere was a master until then, by what it said first, and obeyed.
+/// Whether the reply to a demotion shows that the server was a master until then, and accepted the command.
 ///
-/// Only one of two leaders that move the same master at one time finds it so: the other one has nothing to promote
-/// anybody for, and nothing to give back.
+/// If two leaders demote the same master at once, this holds for only one of them. The other must neither promote a
+/// server nor undo the demotion.
 pub(crate) fn ended_a_term(reply: &Frame) -> bool {
     let replies = reply.as_array().unwrap_or_default();
     let [said, obeyed, ..] = replies else {
@@ -86,20 +87,20 @@ pub(crate) fn ended_a_term(reply: &Frame) -> bool {
     was_master && obeyed.as_error().is_none()
 }
 
-/// Why a server that was told to follow nowhere did not obey.
+/// The error with which a server rejected its demotion.
 pub(crate) fn refusal(reply: &Frame) -> Option<&Bytes> {
     let obeyed = reply.as_array().and_then(|replies| replies.get(1));
     reply.as_error().or_else(|| obeyed?.as_error())
 }
 
-/// Whether a transaction was carried out: the answer to its EXEC begins with that of the order in it.
+/// Whether the role change succeeded, judged by the first element of the reply to `EXEC`.
 pub(crate) fn is_carried_out(reply: &Frame) -> bool {
     let first = reply.as_array().and_then(<[Frame]>::first);
     first.is_some_and(|first| first.as_error().is_none())
 }
 
-/// The commands of it but the EXEC behind them. `order` is REPLICAOF, or its older name. Who is to follow nowhere says
-/// first what it is until then.
+/// The commands of the transaction, without the final `EXEC`. `order` is `REPLICAOF` or `SLAVEOF`. A demotion to
+/// [`NOWHERE`] starts with `INFO`, which shows the role that the server had until then.
 pub(crate) fn commands<'a>(
     order: &'a str,
     [host, port]: [&'a str; 2],
