@@ -1,10 +1,11 @@
-//! A Duke of open groups, as stock Sentinel is: it watches any number of masters, finds their
-//! replicas and the other sentinels itself, and keeps what it knows in its sentinel.conf.
+//! Standalone mode, in which Duke replaces Redis Sentinel. It monitors any number of masters, discovers their replicas
+//! and the other sentinels, and stores its state in `sentinel.conf`.
 //!
-//! This file takes inputs to whom they concern, keeps outputs in order behind the disk, and wakes
-//! whoever's time has come. One master is looked at at a time, and only when something happened to
-//! it: five thousand of them cost what happens to them, not what there is. `docs/duke/compatibility.md` lists
-//! where the rules differ from stock's, and why.
+//! This file holds the state, dispatches inputs to the submodules, and runs the timers. The failover rules are in
+//! [`crate::group`]. A master is processed only when an input or a timer concerns it, so the cost depends on activity
+//! and not on the number of masters.
+//!
+//! `docs/duke/compatibility.md` lists where the behaviour differs from Redis Sentinel's, and why.
 
 mod acl;
 mod address;
@@ -57,24 +58,24 @@ use crate::{
     time::{Time, millis},
 };
 
-/// A Duke without a list of members.
+/// A Duke in standalone mode.
 ///
-/// Only this file assigns these fields. The modules below read them, and change them by the verbs of their types.
+/// Only this file assigns these fields. The submodules read them, and change them through their methods.
 #[derive(Debug)]
 pub(crate) struct Standalone {
-    /// What it is told about itself; masters live in `masters` instead.
+    /// This Duke's own configuration. The masters' settings have been moved to `masters`.
     settings: Conf,
-    /// The highest that was heard of.
+    /// The highest known epoch, across all masters.
     current_epoch: Ledger<u64>,
     periods: Periods,
     now: Time,
-    /// Up to here what was due is done, or the delay pardoned.
+    /// The time up to which due work has been done, or its delay has been counted as a stall.
     accounted: Time,
     started: Time,
-    /// Of this process; not the sentinel's id.
+    /// The run ID of this process, which is not the sentinel's ID.
     run_id: String,
     masters: BTreeMap<String, Box<Master>>,
-    /// A cache of masters' names by their addresses; an entry may be out of date.
+    /// A cache of master names by address. An entry may be out of date.
     places: BTreeMap<SocketAddr, String>,
     peers: Peers,
     announced: Announced,
@@ -84,15 +85,15 @@ pub(crate) struct Standalone {
     run_queue: RunQueue,
     sessions: Sessions,
     users: Users,
-    /// What was refused for want of permission.
+    /// The entries of `ACL LOG`.
     denials: acl::log::Log,
     scripts: Scripts,
     resolver: Resolver,
-    /// Whether files can be run, as far as was asked.
+    /// Whether each checked script is executable, while commands wait for that.
     files: BTreeMap<String, bool>,
-    /// The CPU time of this process, user and system, while those who asked for it are answered.
+    /// This process's user and system CPU time, while the clients that requested it are answered.
     usage: Option<(Duration, Duration)>,
-    /// When the disk last said whether it can be written.
+    /// When the last write of the configuration file succeeded or failed.
     disk_heard: Option<Time>,
     crashes: Crashes,
     rng: ChaCha8Rng,
@@ -166,7 +167,7 @@ impl Standalone {
         self.settle();
     }
 
-    /// Begins to watch a master, with everything that is known of it.
+    /// Starts to monitor a master, with the replicas and sentinels that its settings name.
     pub(crate) fn watch(&mut self, name: &str, settings: MasterConf) {
         let by_name = self.settings.sentinel.announce_hostnames;
         let ip = self.resolve(&settings.place.host);
@@ -200,15 +201,15 @@ impl Standalone {
         self.run_queue.wake_master(name);
     }
 
-    /// Stops watching a master, and returns what was known of it.
+    /// Stops monitoring a master, and returns its state.
     fn unwatch(&mut self, name: &str) -> Option<Box<Master>> {
         self.timers.set(Sleeper::Master(name.to_owned()), None);
         self.run_queue.cancel_master(name);
         self.masters.remove(name)
     }
 
-    /// The master at an address. Where it was found is remembered: of thousands that are down together each
-    /// is asked about ten times a second.
+    /// The name of the master at an address. The result is cached, because thousands of masters may be down together,
+    /// and peers ask about each ten times a second.
     fn name_at(&mut self, asked: &Address) -> Option<String> {
         let is_there = |master: &Master| master.server.address.same(asked);
         let socket = asked.socket();
@@ -235,11 +236,12 @@ impl Standalone {
         self.outbox.forget_all(clients);
     }
 
-    /// Takes one thing that happened. Whatever else is due waits for [`Standalone::tick`]: its answer may be the next input.
+    /// Handles one input. Timers that are due wait for [`Self::tick`], because the reply that they wait for may be the
+    /// next input.
     pub(crate) fn handle(&mut self, now: Time, input: Input) {
         self.pass(now);
         match input {
-            // Nothing has changed but numbers.
+            // Only statistics change, so there is no other work.
             Input::Client(client, ClientInput::Served { count, at }) => {
                 return self.sessions.count_commands(client, count, "sentinel", at);
             }
@@ -294,7 +296,7 @@ impl Standalone {
             ErrandInput::Checked { path, executable } => {
                 self.files.insert(path, executable);
                 self.resume();
-                // A command that names two files waits for the other one still.
+                // A command that names two files is still waiting for the second.
                 if !self.sessions.has_backlog() {
                     self.files.clear();
                 }
@@ -304,22 +306,22 @@ impl Standalone {
             ErrandInput::Measured { user, system } => {
                 self.usage = Some((user, system));
                 self.resume();
-                // The next one who asks wants to know anew.
+                // The next request needs a new measurement.
                 self.usage = None;
             }
             ErrandInput::Resolved { host, address } => self.name_resolved(&host, address),
             ErrandInput::ScriptEnded { script, end } => self.script_ended(script, end),
             ErrandInput::ScriptStarted { script, pid } => self.script_started(script, pid),
-            // As in stock, which says no more of it.
+            // Redis Sentinel does not report this more prominently either.
             ErrandInput::HandshakeFailed { from, error } => {
                 tracing::debug!(%from, error, "a client's handshake failed");
             }
-            // An open group's stand in its sentinel.conf, and are changed by SENTINEL SET.
+            // Standalone mode has its passwords in `sentinel.conf`, and changes them with `SENTINEL SET`.
             ErrandInput::CertificatesRead { .. } | ErrandInput::SecretsChanged(_) => {}
         }
     }
 
-    /// Lets time pass, and wakes whoever is due.
+    /// Advances time and runs the timers that are due.
     pub(crate) fn tick(&mut self, now: Time) {
         self.pass(now);
         self.accounted = now;
@@ -334,24 +336,25 @@ impl Standalone {
         self.settle();
     }
 
-    /// The next thing to do, if it may be done yet.
+    /// The next output that is ready to be carried out.
     pub(crate) fn poll(&mut self) -> Option<Output> {
         let output = self.outbox.next()?;
         let Output::Persist { sequence, text: _ } = output else {
             return Some(output);
         };
-        // Written out only now: of many changes in a row only the last is.
+        // The file is rendered only now, so that a burst of changes costs one rendering.
         self.outbox.begin_write();
         let text = self.printed();
         Some(Output::Persist { sequence, text })
     }
 
-    /// When [`Standalone::tick`] is due.
+    /// When to call [`Self::tick`].
     pub(crate) fn deadline(&self) -> Option<Time> {
         self.timers.next()
     }
 
-    /// A tick that is late because so much had to be read counts as a stall, like time in which this process was not run.
+    /// Advances the clock, and deducts a stall of this process from all timeouts. A tick that is late because of many
+    /// inputs counts as a stall too.
     fn pass(&mut self, now: Time) {
         assert!(now >= self.now, "time went back to {now:?}");
         let lapse = Lapse::since(self.accounted, self.deadline(), now);
@@ -377,7 +380,7 @@ impl Standalone {
         }
     }
 
-    /// Works the run queue off.
+    /// Runs the queued tasks until none is left.
     fn settle(&mut self) {
         while let Some(task) = self.run_queue.pop() {
             match task {
@@ -389,7 +392,7 @@ impl Standalone {
             }
         }
         if self.timers.is_due(&Sleeper::Scripts, self.now) {
-            // Scripts that were asked for meanwhile.
+            // The tasks above have scheduled scripts.
             self.run_scripts();
         }
     }
@@ -408,13 +411,13 @@ impl Standalone {
         self.send_hellos(&mut master);
         self.publish_directory(&mut master);
         let due = self.master_deadline(&master);
-        // What is due at once was done; a rule that finds more to do wakes the master again.
+        // All due work has been done. Code that finds more wakes the master explicitly.
         let due = due.map(|due| due.max(self.now.after(Duration::from_millis(1))));
         self.timers.set(Sleeper::Master(key.clone()), due);
         self.masters.insert(key, master);
     }
 
-    /// Does something to one master, which is looked after then; nothing if there is no such master.
+    /// Runs `act` on one master, and queues that master for processing. `None` if there is no such master.
     pub(crate) fn with<T>(
         &mut self,
         name: &str,
@@ -427,7 +430,7 @@ impl Standalone {
         Some(result)
     }
 
-    /// Does something to every master, without waking any.
+    /// Runs `act` on every master, without queueing any.
     fn with_all(&mut self, mut act: impl FnMut(&mut Self, &mut Master)) {
         let mut masters = std::mem::take(&mut self.masters);
         for master in masters.values_mut() {
@@ -436,12 +439,12 @@ impl Standalone {
         self.masters = masters;
     }
 
-    /// Wants something done, once everything remembered until now is durable.
+    /// Queues an output that must wait until the current state is durable.
     pub(crate) fn emit(&mut self, output: Output) {
         self.outbox.hold(output);
     }
 
-    /// Wants something done that promises nothing.
+    /// Queues an output that does not depend on the state being durable.
     pub(crate) fn tell(&mut self, output: Output) {
         self.outbox.free(output);
     }

@@ -1,5 +1,6 @@
-//! Users: who may log in, and which commands each may use. As in the server, with the commands a
-//! sentinel has; keys mean nothing here, and rules about them are kept for what they are.
+//! The ACL users of a standalone Duke: authentication, and the forms in which users are listed and saved.
+//!
+//! The rules work as in Redis, for the commands that a sentinel has. Key rules are stored but have no effect.
 
 pub(crate) mod log;
 
@@ -24,14 +25,14 @@ impl Deref for Users {
 }
 
 impl Users {
-    /// The users a configuration names.
+    /// The users that a configuration defines.
     pub(crate) fn new(server: &ServerConf) -> Self {
         let mut users = Self(BTreeMap::from([("default".to_owned(), User::everything())]));
         if !server.requirepass.is_empty() {
             users.require(&server.requirepass);
         }
         for line in &server.users {
-            // Rules were checked when they were read.
+            // The rules were validated when the configuration was parsed.
             if let Ok((name, user)) = User::read(line) {
                 users.0.insert(name, user);
             }
@@ -56,20 +57,20 @@ impl Users {
         self.0.remove(name).is_some()
     }
 
-    /// `ACL LOAD`: replaces all users. Returns the names of those that changed or are gone, but for `default`.
+    /// `ACL LOAD`: replaces all users. Returns the names of those that were changed or removed, except `default`.
     pub(crate) fn reload(&mut self, server: &ServerConf) -> Vec<String> {
         let old = std::mem::replace(self, Self::new(server)).0.into_iter();
         let changed = old.filter(|(name, user)| name != "default" && self.get(name) != Some(user));
         changed.map(|(name, _)| name).collect()
     }
 
-    /// Who somebody is who has not logged in.
+    /// The user of a client that has not authenticated: `default`, if that is enabled and needs no password.
     pub(crate) fn newcomer(&self) -> Option<String> {
         let default = self.0.get("default")?;
         (default.enabled && default.nopass).then(|| "default".to_owned())
     }
 
-    /// Whether a user has this password.
+    /// Whether the user is enabled and accepts this password.
     pub(crate) fn knows(&self, name: &str, password: &str) -> bool {
         let wanted = digest(password);
         self.0
@@ -85,7 +86,7 @@ impl Users {
             .collect()
     }
 
-    /// The lines of a file, after the word `user`.
+    /// The lines for a configuration or ACL file, after the word `user`.
     pub(crate) fn printed(&self) -> Vec<String> {
         let words = |user: &User| {
             let rules = user.rules();
@@ -98,7 +99,7 @@ impl Users {
     }
 }
 
-/// A rule as a file has it. Selectors and hashes stand there as they are, which others expect.
+/// Formats a rule for a file. Selectors and hashes stay unquoted, as other programs expect.
 fn word(rule: &str) -> String {
     let plain = |byte: u8| (b' '..=b'~').contains(&byte) && !matches!(byte, b'"' | b'\'' | b'\\');
     if rule.bytes().all(plain) {

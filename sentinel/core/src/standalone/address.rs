@@ -1,4 +1,7 @@
-//! Where an instance is: what was said (an address or a host's name) and what it means just now.
+//! The address of a server or sentinel: the host as it was configured or announced, and the IP address to which it
+//! currently resolves.
+//!
+//! Both are kept, because one instance may be known by name in one place and by IP address in another.
 
 pub(super) mod name;
 
@@ -7,21 +10,21 @@ use std::{
     net::{IpAddr, SocketAddr},
 };
 
-/// A host and a port, with the host's address if it is known.
+/// A host and a port, with the host's IP address if that is known.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) struct Address {
     pub(crate) host: String,
     pub(crate) ip: Option<IpAddr>,
     pub(crate) port: u16,
-    /// Found out once: the file has thousands of addresses, and is written for every vote.
+    /// Computed once, because the configuration file may have thousands of addresses and is written for every vote.
     is_name: bool,
 }
 
-/// The longest name a host may have.
+/// The maximum length of a hostname.
 const HOST_BYTES_MAX: usize = 253;
 
-/// Whether somebody else's word for a host may be believed and written down: an address, or, where names
-/// may stand, a name.
+/// Whether a host reported by a peer is safe to use and store. It must be an IP address or, if `names` are allowed, a
+/// valid hostname.
 pub(crate) fn is_host(text: &str, names: bool) -> bool {
     let is_name = || {
         let allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
@@ -41,23 +44,23 @@ impl Address {
         }
     }
 
-    /// Where to connect to; none if that is not known, or the port says that the address is invalid.
+    /// The address to connect to. `None` if the host is unresolved or the port is 0.
     pub(crate) fn socket(&self) -> Option<SocketAddr> {
         let ip = self.ip.filter(|_| self.port != 0)?;
         Some(SocketAddr::new(ip, self.port))
     }
 
-    /// `host` was found to mean `ip`. Returns whether this address changed by that.
+    /// Records that `host` resolves to `ip`. Returns whether that changed this address.
     pub(crate) fn resolved(&mut self, host: &str, ip: IpAddr) -> bool {
         self.host == host && self.ip.replace(ip) != Some(ip)
     }
 
-    /// Whether the host is a name that is to be looked up.
+    /// Whether the host is a name that needs resolving.
     pub(crate) fn is_name(&self) -> bool {
         self.is_name
     }
 
-    /// The host as others are told of it.
+    /// The host as it is announced to clients and peers.
     pub(crate) fn shown(&self, by_name: bool) -> String {
         match self.ip {
             Some(ip) if !by_name => ip.to_string(),
@@ -65,7 +68,7 @@ impl Address {
         }
     }
 
-    /// The host as the file has it. An address stays as it was said.
+    /// The host as it is written to the configuration file. An IP address keeps its original spelling.
     pub(crate) fn written(&self, by_name: bool) -> Cow<'_, str> {
         if by_name || !self.is_name() {
             self.host.as_str().into()
@@ -74,7 +77,7 @@ impl Address {
         }
     }
 
-    /// `ip:port`, with brackets around what has colons itself.
+    /// `host:port`, with brackets around an IPv6 address.
     pub(crate) fn joined(&self, by_name: bool) -> String {
         let host = self.shown(by_name);
         if host.contains(':') {
@@ -84,13 +87,13 @@ impl Address {
         }
     }
 
-    /// Whether somebody who writes `host` and `port` means this.
+    /// Whether `host` and `port` refer to this address.
     pub(crate) fn is(&self, host: &str, port: u16) -> bool {
         let same_ip = self.ip.is_some() && crate::sentinel_conf::ip(host) == self.ip;
         port == self.port && (same_ip || host.eq_ignore_ascii_case(&self.host))
     }
 
-    /// Whether both are the same place.
+    /// Whether both addresses have the same port, and the same IP address or hostname.
     pub(crate) fn same(&self, other: &Self) -> bool {
         let known = self.ip.is_some() && self.ip == other.ip;
         let is_namesake = || self.is_name && self.host.eq_ignore_ascii_case(&other.host);

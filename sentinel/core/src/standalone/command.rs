@@ -1,7 +1,10 @@
-//! The commands a Duke of open groups takes: names, who may use them, and the short ones themselves.
+//! Checks and dispatches client commands in standalone mode, and implements the short ones such as `AUTH` and `HELLO`.
 //!
-//! Error texts, reply shapes and the order of fields are stock Sentinel's, because clients, tools
-//! and its own test suite depend on them.
+//! Each command is checked for its arity, authentication and ACL permissions. Read-only commands are answered without
+//! waiting for the disk, unless the reply would name a master that is not durable yet.
+//!
+//! Error texts, reply shapes and field order follow Redis Sentinel, because clients, tools and its own test suite
+//! depend on them.
 
 mod acl;
 mod client;
@@ -37,15 +40,15 @@ use crate::{
     words::{Words, ping, shortened, unknown},
 };
 
-/// Why a command is not obeyed.
+/// Why a command is rejected.
 enum Refusal {
-    /// With this answer.
+    /// It gets this error reply.
     Plain(Frame),
-    /// For want of permission.
+    /// The user lacks a permission, which `ACL LOG` records.
     Denied(Denial),
 }
 
-/// The channels a command is about, which a user may be forbidden.
+/// The channels that a command names, for the ACL check.
 fn channels<'a>(name: &str, words: Words<'a>) -> &'a [Bytes] {
     let named = words.0.get(1..).unwrap_or_default();
     match name {
@@ -55,8 +58,8 @@ fn channels<'a>(name: &str, words: Words<'a>) -> &'a [Bytes] {
     }
 }
 
-/// Whether a command changes nothing that must be remembered, and its answer promises nothing: it
-/// need not wait for the disk.
+/// Whether a command's reply can skip the wait for the disk, because the command changes no durable state and promises
+/// nothing.
 fn only_looks(words: Words<'_>) -> bool {
     match words.lower(0).as_str() {
         "auth" | "client" | "command" | "info" | "ping" | "publish" | "role" | "hello" | "acl"
@@ -67,7 +70,7 @@ fn only_looks(words: Words<'_>) -> bool {
 }
 
 impl Standalone {
-    /// The words of a command by the name everybody else knows it by; no words if nothing is called so here.
+    /// Translates a renamed command back to its original name. Returns no words if the name was renamed or disabled.
     pub(super) fn meant<'a>(&self, words: &'a [Bytes]) -> Cow<'a, [Bytes]> {
         let renames = &self.settings.server.renames;
         let said = Words(words).lower(0);
@@ -82,8 +85,8 @@ impl Standalone {
         }
     }
 
-    /// Whether a command asks for a master that is not on disk yet. Who is told of it writes there: if
-    /// this Duke forgot it in a crash, another might be promoted beside it.
+    /// Whether a command asks for a master that is not on disk yet. The client would write to it, and if this Duke
+    /// forgot it in a crash, a second master might be promoted.
     pub(super) fn tells_too_early(&self, words: Words<'_>) -> bool {
         if words.lower(0) != "sentinel" {
             return false;
@@ -102,15 +105,15 @@ impl Standalone {
         }
     }
 
-    /// Whether the answer to a command may leave before what is being written is durable.
+    /// Whether the reply may be sent before the pending state is durable.
     pub(super) fn may_skip_disk(&self, words: Words<'_>) -> bool {
         only_looks(words) && !self.tells_too_early(words)
     }
 
-    /// Everything there is to say to one command.
+    /// Runs one command and returns its replies.
     pub(super) fn replies(&mut self, client: ClientId, words: Words<'_>) -> Vec<Reply> {
         let name = words.lower(0);
-        // Stock shows no name of a command that it does not know.
+        // Redis Sentinel does not show the name of an unknown command.
         let shown = if catalogue::has(&name) { &name } else { "NULL" };
         self.sessions.count_commands(client, 1, shown, self.now);
         let Some(session) = self.sessions.get(&client) else {
@@ -132,7 +135,7 @@ impl Standalone {
         vec![self.reply(client, &name, words, subscribed)]
     }
 
-    /// Why this client may not give this command now, if it may not.
+    /// Why this client may not run this command now, if there is a reason.
     fn refusal(&self, client: ClientId, name: &str, words: Words<'_>) -> Option<Refusal> {
         if !catalogue::has(name) && name != "quit" {
             return Some(Refusal::Plain(unknown(words)));
@@ -173,7 +176,7 @@ impl Standalone {
         session.info.refuse_listener(name).map(Refusal::Plain)
     }
 
-    /// Says no, and notes it if it was for want of permission.
+    /// Builds the error reply, and records a permission error in the ACL log.
     fn refuse(&mut self, client: ClientId, refusal: Refusal) -> Frame {
         let denial = match refusal {
             Refusal::Plain(frame) => return frame,
@@ -258,8 +261,8 @@ impl Standalone {
         Frame::ok()
     }
 
-    /// Has a client be the first of the users its certificate names who is there and enabled; a password does not matter.
-    /// Whoever is none of them stays who it is, and is noted by the last name. Valkey: the same.
+    /// Logs a client in, without a password, as the first enabled user that its certificate names. If there is none,
+    /// the client keeps its user, and the last name goes into the ACL log. Valkey does the same.
     pub(super) fn log_in_certified(&mut self, client: ClientId, users: &[String]) {
         let enabled = |name: &&String| self.users.get(*name).is_some_and(|user| user.enabled);
         if let Some(name) = users.iter().find(enabled) {
@@ -307,7 +310,7 @@ impl Standalone {
         }
         let greeting = session.info.greeting(client);
         if let Some(protocol) = protocol {
-            // How answers are written promises nothing: it waits for no disk, nor does what follows it.
+            // The protocol version is not durable state, so neither this nor later replies wait for the disk.
             self.tell(Output::Protocol { client, protocol });
         }
         greeting

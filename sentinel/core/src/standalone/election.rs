@@ -1,4 +1,8 @@
-//! Elections in an open group, on stock's wire: who takes part, how quick they are, and what is written down and said of them.
+//! Elections in standalone mode, which use Redis Sentinel's protocol so that both can share a group.
+//!
+//! The rules are in [`crate::group::leadership`]. This module supplies their timeouts and voters, persists epochs and
+//! votes, and publishes the events. A leader needs the votes of a majority of all known sentinels, and of at least the
+//! quorum.
 
 use std::time::Duration;
 
@@ -14,10 +18,11 @@ use crate::{
     time::Time,
 };
 
-/// How long a candidate waits for votes in the first election after an outage. A stock voter writes its file twice before it
-/// answers.
+/// How long a candidate waits for votes in the first election of an outage. A Redis Sentinel writes its file twice
+/// before it replies.
 const ELECTION_PATIENCE: Duration = Duration::from_secs(1);
-/// How far ahead of ours an epoch may be that one sentinel alone tells of. Stock's count on for all their masters, for years.
+/// How far ahead of ours an epoch from a single sentinel may be. Redis Sentinels increment one epoch for all their
+/// masters, for years.
 const EPOCH_STEP: u64 = 1 << 32;
 
 impl Standalone {
@@ -25,7 +30,7 @@ impl Standalone {
         let (stock, timeout) = (self.periods.election, master.settings.failover_timeout);
         Leadership {
             now: self.now,
-            // The current epoch is that of all masters together.
+            // Not the current epoch, which all masters share.
             latest_epoch: master.term.leader_epoch,
             pace: Pace {
                 election: ELECTION_PATIENCE,
@@ -56,7 +61,7 @@ impl Standalone {
             return;
         }
         if self.outbox.is_failing() {
-            // Perhaps it can be written again.
+            // Try another write, in case the disk has recovered.
             self.save();
         }
         let group = self.group_view(master, Cause::Outage);
@@ -68,13 +73,14 @@ impl Standalone {
         }
     }
 
-    /// Whether the connection to another sentinel stands.
+    /// Whether this Duke is connected and logged in to another sentinel.
     pub(super) fn is_reached(&self, peer: u64) -> bool {
         let peer = self.peers.get(&peer);
         peer.is_some_and(|peer| peer.link.up().is_some())
     }
 
-    /// A new epoch, and the failover that begins in it. Nobody else gets this Duke's vote in the epoch it uses itself.
+    /// Starts a new epoch for a failover. This Duke votes for itself, so that no other candidate gets its vote in that
+    /// epoch.
     pub(super) fn next_epoch(&mut self, master: &mut Master) -> (u64, Unsaved) {
         let highest = *self.current_epoch;
         let epoch = self.leadership(master).next_epoch(highest);
@@ -86,7 +92,7 @@ impl Standalone {
         (epoch, begun.and(voted))
     }
 
-    /// Begins an election in a new epoch. The others are asked while the own vote is written.
+    /// Starts an election in a new epoch. The vote requests are sent while this Duke's own vote is being written.
     pub(super) fn stand(&mut self, master: &mut Master, cause: Cause) {
         let (epoch, unsaved) = self.next_epoch(master);
         let vote = format!("{} {epoch}", self.settings.sentinel.id);
@@ -104,7 +110,7 @@ impl Standalone {
         self.run_queue.wake_master(&master.name);
     }
 
-    /// Whoever elects the leader of a succession, as far as is known now.
+    /// The known sentinels that elect a leader for this master.
     pub(super) fn electorate<'a>(&'a self, master: &'a Master) -> Electorate<'a> {
         let needed = if self.broken.is(Mutant::LeadWithoutMajority) {
             1
@@ -123,7 +129,7 @@ impl Standalone {
         }
     }
 
-    /// Takes an epoch somebody told of who watches this master; false if it is beyond reason.
+    /// Adopts a higher epoch from a sentinel of this master. Returns false if it is implausibly high.
     pub(super) fn hear_epoch(&mut self, master: &Master, epoch: u64) -> bool {
         let current = *self.current_epoch;
         let horizon = Horizon {
@@ -145,8 +151,7 @@ impl Standalone {
         true
     }
 
-    /// Gives or refuses the vote in `epoch` that `candidate` asks for; answers whom this Duke voted
-    /// for last, and when.
+    /// Grants or refuses `candidate`'s request for a vote in `epoch`. Returns this Duke's latest vote and its epoch.
     pub(super) fn vote(
         &mut self,
         master: &mut Master,
@@ -163,8 +168,8 @@ impl Standalone {
         let request = VoteRequest {
             epoch,
             voted: master.term.leader_epoch,
-            // Stock refuses whatever is behind its newest epoch, even that of another master: of many that fail at once
-            // only one is replaced at a time. What counts is what was done about this one.
+            // Redis Sentinel refuses any epoch below its current one, even if another master raised that. Masters that
+            // fail together are then replaced one at a time. Duke considers only this master's epochs.
             oldest: master.term.config_epoch.saturating_add(1),
         };
         if self.leadership(master).may_vote(request) {

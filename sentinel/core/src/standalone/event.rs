@@ -1,9 +1,12 @@
-//! The events Sentinel publishes: who is told, in which words, and which of them run a script.
+//! Logs and publishes Sentinel events such as `+sdown`, and runs the notification script for warnings.
+//!
+//! Payloads have Redis Sentinel's format. Subscribers receive an event only once the state before it is durable.
 
 use super::{Standalone, address::Address, master::Master, server::Server};
 use crate::subscription::{Event, published};
 
-/// Stock's events of no consequence: published, but not told to the notification script.
+/// The events that Redis Sentinel does not treat as warnings. They are published, but do not run the notification
+/// script.
 const NOTICES: &[&str] = &[
     "+convert-to-slave",
     "+failover-state-send-slaveof-noone",
@@ -47,7 +50,7 @@ impl Standalone {
         }
     }
 
-    /// A host as others are told of it.
+    /// A host as it is announced to clients and peers.
     pub(crate) fn host(&self, address: &Address) -> String {
         address.shown(self.settings.sentinel.announce_hostnames)
     }
@@ -66,7 +69,7 @@ impl Standalone {
         )
     }
 
-    /// The same, or `slave <name> <ip> <port> @ <master> <ip> <port>`.
+    /// Like [`Self::at_master`] for the master, and otherwise `slave <name> <ip> <port> @ <master> <ip> <port>`.
     pub(crate) fn at_server(&self, master: &Master, server: &Server) -> String {
         if server.id == master.server.id {
             return self.at_master(master);
@@ -101,7 +104,7 @@ impl Standalone {
         self.event(Some(master), name, &payload);
     }
 
-    /// Publishes an event about one of its servers.
+    /// Publishes an event about one of the master's servers.
     pub(crate) fn server_event(&mut self, master: &Master, server: u64, name: &str) {
         if let Some(server) = master.server_of(server) {
             let payload = self.at_server(master, server);

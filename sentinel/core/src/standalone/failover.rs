@@ -1,8 +1,10 @@
-//! Replacing the master of an open group: carries out what [`MasterChange`] decides.
+//! Runs failovers and switchovers in standalone mode.
 //!
-//! Says here what its steps mean to servers that stock sentinels may watch, too, and whom others are told of. Valkey 9
-//! has the master hand over by its own command `FAILOVER`, which waits up to a second for a replica to say how far it
-//! is, writes standing still meanwhile. Both servers are asked here instead.
+//! The decisions are taken by [`MasterChange`]. This module gives it a snapshot of the group, turns its steps into
+//! commands for the servers, and announces the new master. Redis Sentinels may be monitoring the same servers.
+//!
+//! Valkey 9's sentinel uses the server's own `FAILOVER` command for a switchover. That keeps writes paused for up to a
+//! second, until the replica next acknowledges its offset. Duke queries both servers instead.
 
 mod courtesy;
 mod following;
@@ -37,9 +39,9 @@ use crate::{
     time::{Time, millis},
 };
 
-/// The longest that clients' writes wait at a time for a plain `SENTINEL FAILOVER`.
+/// The longest single pause of writes for a plain `SENTINEL FAILOVER`.
 const HOLD_MAX: Duration = Duration::from_secs(2);
-/// How long a server may take to become master before another one is told to.
+/// How long a promotion may take before another server is tried.
 const PROMOTION_PATIENCE: Duration = Duration::from_secs(3);
 
 impl Standalone {
@@ -56,7 +58,7 @@ impl Standalone {
         sent.chain([own]).min()
     }
 
-    /// Goes on with a succession as far as it can go now.
+    /// Advances a master change as far as possible.
     pub(super) fn fail_over(&mut self, master: &mut Master) {
         while master.master_change.is_on() && self.decide(master, MasterChange::advance) {}
         self.cut_off(master);
@@ -65,8 +67,8 @@ impl Standalone {
         }
     }
 
-    /// Lets the succession decide by what the group looks like now, and carries out what comes of it; false if there is
-    /// nothing to do.
+    /// Runs `act` on the state machine with a current snapshot of the group, and carries out the resulting steps.
+    /// Returns whether there were any.
     pub(crate) fn decide(
         &mut self,
         master: &mut Master,
@@ -96,8 +98,8 @@ impl Standalone {
             }
             (server.id, said)
         };
-        // While the master holds writes, it holds hellos too, and a sentinel that says one hears no PONG behind it: the
-        // pause must be over before anybody finds the master down for it.
+        // A pause of writes also blocks hellos, and with them a sentinel's later PINGs. It must end before any sentinel
+        // considers the master down.
         let half = master
             .settings
             .down_after
@@ -129,9 +131,9 @@ impl Standalone {
             order: Order::Stock(leader),
             broken: self.broken,
         };
-        // An order accepts that the data is lost.
+        // A requested failover accepts the loss of data, so it does not wait.
         if cause == Cause::Outage && own.down.is_some_and(|at| self.now.since(at) <= timeout) {
-            // As after `SENTINEL RESET`: only a master tells who its replicas are.
+            // This happens after `SENTINEL RESET`, because replicas are discovered only through their master.
             let is_forgotten = own.last_master.is_none() && master.replicas.is_empty();
             let follows = |id: &u64| {
                 master
@@ -143,18 +145,18 @@ impl Standalone {
         group
     }
 
-    /// What is known of a server that may be promoted.
+    /// A server's state as a candidate for promotion.
     fn node_view<'a>(&self, master: &Master, server: &'a Server) -> NodeView<'a> {
         let (now, own, info) = (self.now, &master.server, &server.info);
         let is_up = server.command.up().is_some() && (server.down.is_none() || server.id == own.id);
         let is_alive = now.since(server.command.answered) <= self.periods.ping.saturating_mul(5);
         let told_life = self.periods.info.saturating_mul(3);
         let has_told = server.info_at.is_some_and(|at| now.since(at) <= told_life);
-        // Sentinel: a replica may have been out of touch ten times down-after before the master was seen to be down.
+        // As in Sentinel, a replica's link may have been down for ten times down-after before the master went down.
         let longest = master.settings.down_after.saturating_mul(10);
         let longest = longest.saturating_add(own.down.map_or(Duration::ZERO, |at| now.since(at)));
         let is_in_touch = Duration::from_secs(info.link_down_seconds) <= longest;
-        // Whoever is being given a whole new data set has neither the old one nor the new.
+        // A replica in a full sync has neither the old data set nor the new one.
         let worth = if info.unsynced {
             Data::Doubtful
         } else {
@@ -164,7 +166,7 @@ impl Standalone {
             info,
             is_fresh: server.is_known(),
             is_linked: server.command.up().is_some(),
-            // A replica that will not say what it is would be waited for in vain.
+            // Waiting for a replica that rejects `INFO` would be pointless.
             is_down: server.down.is_some() || (info.is_withheld && server.id != own.id),
             is_absent: server.command.is_silent(now, master.settings.down_after),
             is_spared: master
@@ -181,7 +183,7 @@ impl Standalone {
         said.weighed(is_up && is_alive && has_told && is_in_touch, true)
     }
 
-    /// Carries out what was decided; false if that was nothing.
+    /// Carries out the pending steps. Returns whether there were any.
     pub(crate) fn carry_out(&mut self, master: &mut Master) -> bool {
         let mut any = false;
         while let Some(step) = self.leadership(master).poll() {
@@ -219,8 +221,9 @@ impl Standalone {
                     rewrite: role != NOWHERE,
                     ..besides
                 };
-                // The vote or the epoch it goes by is on disk, and of other masters' news this order says nothing:
-                // when many fail at once there is always something to write, and at a hand-over writes stand still.
+                // The command's vote or epoch is already on disk, and it does not depend on other masters' state. It
+                // must not wait for that: when many masters fail, a write is always pending, and a switchover has
+                // paused writes.
                 self.order(
                     SendOrder::Behind,
                     master,
@@ -242,12 +245,13 @@ impl Standalone {
         }
     }
 
-    /// Has the master hold its clients' writes.
+    /// Pauses client writes on the master.
     fn hold(&mut self, master: &mut Master, id: u64, span: Duration, epoch: u64) {
         let until = self.now.after(span);
         let words = ["CLIENT", "PAUSE", &millis(span).to_string(), "WRITE"];
         self.ask(master, id, Purpose::Hold(epoch), &words);
-        // What is published there would wait, and everything behind it: also what the disk still holds back.
+        // A hello's `PUBLISH` would block during the pause, and all commands behind it too. Also withdraw the hellos
+        // that still wait for the disk.
         if let Some(server) = master.server_of_mut(id) {
             server.hello_at(until);
             let hellos = server.unanswered(|purpose| *purpose == Purpose::Hello);
@@ -255,7 +259,7 @@ impl Standalone {
         }
     }
 
-    /// The master answered whether it holds writes.
+    /// Handles the master's reply to `CLIENT PAUSE`.
     pub(super) fn hold_answered(&mut self, master: &mut Master, epoch: u64, reply: &Frame) {
         if reply.as_error().is_some() {
             master.server.hello_at(self.now);
@@ -265,7 +269,7 @@ impl Standalone {
         });
     }
 
-    /// Has a server follow another one of the group.
+    /// Makes one server of the group replicate from another.
     fn follow(&mut self, master: &mut Master, node: u64, to: u64) {
         let Some(to) = master.server_of(to).map(|server| server.address.clone()) else {
             return;
@@ -276,7 +280,7 @@ impl Standalone {
         self.order(SendOrder::Behind, master, node, &Purpose::Order, role);
     }
 
-    /// Clients' writes go on, whatever the disk does.
+    /// Ends the pause of writes, without waiting for the disk.
     fn unpause(&mut self, master: &mut Master, id: u64) {
         self.ask(master, id, Purpose::Release, &["CLIENT", "UNPAUSE"]);
         if let Some(server) = master.server_of_mut(id) {
@@ -284,7 +288,7 @@ impl Standalone {
         }
     }
 
-    /// This Duke made `by` the master.
+    /// Records and announces that this Duke has promoted `by`.
     fn replace(&mut self, master: &mut Master, by: u64, epoch: u64, made_way: Option<Old<u64>>) {
         let Some(to) = master.server_of(by).map(|server| server.address.clone()) else {
             return;
@@ -304,7 +308,7 @@ impl Standalone {
             if let Some((at, until)) = cut
                 && let Some(server) = master.server_of_mut(at)
             {
-                // A hello would wait there with the writes, and the order behind it.
+                // A hello would block there during the pause, and delay the `SLAVEOF` behind it.
                 server.hello_at(until);
             }
         }
@@ -317,8 +321,8 @@ impl Standalone {
         self.run_queue.wake_master(&master.name);
     }
 
-    /// Another Duke made the present master anew, in an epoch as new as that in which this one was about to
-    /// replace it: what this one would make now would be the older.
+    /// Abandons this Duke's attempt if another sentinel has promoted the current master again in the same or a later
+    /// epoch. Its own result would be outdated.
     pub(crate) fn outdone(&mut self, master: &mut Master) {
         let epoch = master.master_change.epoch();
         if epoch.is_some_and(|epoch| epoch <= master.term.config_epoch) {

@@ -1,7 +1,8 @@
-//! What sentinels tell each other on the servers' channel: the text, and what hearing it changes.
+//! Sends and handles hello messages, through which sentinels discover each other and learn of failovers.
 //!
-//! Whoever is found in this way belongs to the group, as with stock. Nothing here trusts an epoch
-//! beyond reason.
+//! Hellos are published on every monitored server, and sent directly to the known sentinels. As in Redis Sentinel, any
+//! sender joins the group, and a master with a higher configuration epoch replaces the known one. Implausibly high
+//! epochs are ignored.
 
 pub(super) mod duplicate;
 pub(super) mod repeat;
@@ -25,12 +26,12 @@ use crate::{
 };
 use duke_resp::Bytes;
 
-/// Whether it can be a sentinel's id: stock's have forty hexadecimal digits.
+/// Whether this can be a sentinel's ID. Redis Sentinel's have forty hexadecimal digits.
 fn is_id(text: &str) -> bool {
     !text.is_empty() && text.len() <= 64 && text.bytes().all(|byte| byte.is_ascii_alphanumeric())
 }
 
-/// What is seen of the rival of a master that is down.
+/// The observed state of a rival master while this Duke's own is down.
 fn condition(master: &Master, rival: &Address) -> Condition {
     let own = &master.server;
     match master.replicas.values().find(|it| it.address.same(rival)) {
@@ -42,7 +43,7 @@ fn condition(master: &Master, rival: &Address) -> Condition {
 }
 
 impl Standalone {
-    /// Says hello on all channels whose turn it is, and to all sentinels.
+    /// Sends the hellos that are due to this master's servers and sentinels.
     pub(crate) fn send_hellos(&mut self, master: &mut Master) {
         let now = self.now;
         let next = again(now, self.periods.publish);
@@ -75,7 +76,7 @@ impl Standalone {
                 continue;
             };
             server.hello_at(next);
-            // In the middle of its own failover it would wait there, and everything behind it.
+            // During the server's own `FAILOVER`, `PUBLISH` would block, and all commands behind it too.
             let Some(text) = text.filter(|_| !server.info.fails_over) else {
                 continue;
             };
@@ -129,7 +130,7 @@ impl Standalone {
         Some(text)
     }
 
-    /// The port others are told.
+    /// The port that this Duke announces.
     pub(crate) fn announced_port(&self) -> u16 {
         let server = &self.settings.server;
         let tls = server.tls_port != 0
@@ -147,7 +148,7 @@ impl Standalone {
         }
     }
 
-    /// Somebody said this, as a hello.
+    /// Queues a received hello, unless it is invalid, a repeat or our own.
     pub(crate) fn take_hello(&mut self, text: &Bytes) {
         if self.knows_hello(text) {
             return;
@@ -161,7 +162,7 @@ impl Standalone {
         }
     }
 
-    /// Takes what another sentinel said in its hello, which is this `text`.
+    /// Handles another sentinel's `hello`, which was parsed from `text`.
     pub(crate) fn hear(&mut self, master: &mut Master, hello: &Hello, text: &Bytes) {
         let now = self.now;
         let names = self.settings.sentinel.resolve_hostnames;
@@ -188,7 +189,7 @@ impl Standalone {
         let newer = hello.config_epoch > master.term.config_epoch
             || (self.broken.is(Mutant::HearOlderMasters)
                 && hello.config_epoch != master.term.config_epoch);
-        // Also in the same epoch: it may know by a name whom this Duke knows by the address.
+        // Resolve even for the same epoch, because the sender may use a name where this Duke has an IP address.
         let ip = self.resolve(&hello.master_host);
         let to = Address::new(&hello.master_host, hello.master_port, ip);
         if newer && hello.config_epoch <= *self.current_epoch {
@@ -201,7 +202,7 @@ impl Standalone {
                 if hello.config_epoch >= master.term.leader_epoch {
                     master.ballot.stop_waiting();
                 }
-                // It was made master anew: what it said before is old, and so is its silence.
+                // The server was promoted again, so its earlier `INFO` and its silence no longer count.
                 master.server.invalidate_info(now);
                 master.server.command.restart_silence(now);
             } else {
@@ -212,11 +213,11 @@ impl Standalone {
         let told_less = hello.config_epoch < master.term.config_epoch;
         let told = to.same(&master.server.address);
         if let Some(witness) = master.sentinels.get_mut(&hello.id) {
-            // Two orders of `SENTINEL FAILOVER` may make two masters in one epoch.
+            // Two `SENTINEL FAILOVER` commands can create two masters in one epoch.
             let other = (!told).then(|| Address::new(&hello.master_host, hello.master_port, None));
             witness.record_hello(now, hello.config_epoch, other);
             if told_less && now.since(witness.next_hello) < self.periods.publish {
-                // Whoever knows less is told soon, not only at the next round.
+                // Update a sentinel with an older configuration now, ahead of the next period.
                 witness.hello_at(now);
             }
         }
@@ -224,11 +225,11 @@ impl Standalone {
         self.join_majority(master);
     }
 
-    /// Goes over to a [rival](crate::group::rival) of the master, if one prevails.
+    /// Adopts a [rival](crate::group::rival) master, if one prevails.
     fn join_majority(&mut self, master: &mut Master) {
         let master_change = &master.master_change;
         let idle = master_change.leads().is_none() && master_change.following().is_none();
-        // One that is well may have been given by `SENTINEL MONITOR`, and the others not be told yet.
+        // Keep a healthy master. It may come from a `SENTINEL MONITOR` that the others have not received yet.
         let Some(down) = master.server.down.filter(|_| idle) else {
             return;
         };
@@ -267,7 +268,7 @@ impl Standalone {
         }
     }
 
-    /// Makes sure that the sentinel `id` at `address` is known, and that nobody else is there.
+    /// Adds the sentinel `id`, or updates its address. A new ID replaces any other sentinel at that address.
     pub(crate) fn discover_sentinel(&mut self, master: &mut Master, id: &str, address: &Address) {
         let known = master.sentinels.get(id).map(|witness| witness.peer);
         let at = known.and_then(|peer| self.peers.get(&peer));
@@ -300,7 +301,7 @@ impl Standalone {
         self.save();
     }
 
-    /// Whoever was known at this address under another id is no more.
+    /// Removes the sentinels that were known at this address under another ID.
     fn displace(&mut self, master: &mut Master, id: &str, address: &Address) {
         let stale: Vec<(u64, String)> = self
             .peers

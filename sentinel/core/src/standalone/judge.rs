@@ -1,5 +1,8 @@
-//! Is somebody down? Alone (`S_DOWN`) by silence or by what it says, and together (`O_DOWN`) by
-//! asking. And: what a server says of itself in INFO.
+//! Failure detection in standalone mode, and the handling of servers' `INFO` replies.
+//!
+//! An instance is subjectively down (`S_DOWN`) if it has been silent for `down-after-milliseconds`. So is a master that
+//! keeps reporting itself as a replica. This Duke then asks the other sentinels, and the master is objectively down
+//! (`O_DOWN`) once a quorum agrees. `INFO` replies also reveal restarts, role changes and new replicas.
 
 use std::time::Duration;
 
@@ -15,7 +18,7 @@ use super::{
 use crate::{group::evidence::OPINION_PERIOD, info::Follower};
 
 impl Standalone {
-    /// Marks who is down and who is back.
+    /// Updates which servers and sentinels are down, and publishes the changes.
     pub(super) fn judge(&mut self, master: &mut Master) {
         let now = self.now;
         let is_master = master.server.id;
@@ -44,13 +47,14 @@ impl Standalone {
             let payload = self.at_sentinel(master, &id);
             self.event(Some(master), name, &payload);
             if name == "+sdown" {
-                // It may have died in a move, when the master had made way: that ends no connection.
+                // The sentinel may have died in a switchover after demoting the master, which need not close our
+                // connection.
                 self.refresh_master(master);
             }
         }
     }
 
-    /// Asks the others what they think of the master, and draws the conclusion.
+    /// Asks the other sentinels whether the master is down, and updates `O_DOWN`.
     pub(super) fn consult(&mut self, master: &mut Master) {
         let now = self.now;
         if master.consults() {
@@ -87,12 +91,12 @@ impl Standalone {
         }
     }
 
-    /// How long another sentinel's finding counts. Sentinel: five times its ask-period.
+    /// How long another sentinel's opinion stays valid. As in Sentinel, this is five times `ask-period`.
     pub(super) fn opinion_life(&self) -> Duration {
         self.periods.ask.saturating_mul(5)
     }
 
-    /// Asks one sentinel whether it finds the master down, and for its vote in `epoch`.
+    /// Asks one sentinel whether it considers the master down, and for its vote if `epoch` is given.
     pub(super) fn ask_opinion(&mut self, master: &mut Master, peer: u64, epoch: Option<u64>) {
         let by_name = self.settings.sentinel.announce_hostnames;
         let address = &master.server.address;
@@ -119,7 +123,7 @@ impl Standalone {
         }
     }
 
-    /// Another sentinel answered what it thinks, and perhaps for whom it voted.
+    /// Records another sentinel's opinion and, if one was requested, its vote.
     pub(super) fn opinion(
         &mut self,
         master: &mut Master,
@@ -134,7 +138,7 @@ impl Standalone {
         }
     }
 
-    /// A server answered INFO.
+    /// Handles a server's reply to `INFO`.
     pub(super) fn info_answered(&mut self, master: &mut Master, id: u64, reply: &Frame) {
         if let Some((server, error)) = master.server_of_mut(id).zip(reply.as_error()) {
             server.info.record_error(error);
@@ -181,8 +185,8 @@ impl Standalone {
         self.merge_aliases(master, id);
     }
 
-    /// Asks the master again if this replica of it names another history: it takes a new name for its first replica, and by
-    /// the old one that would not be known for its copy.
+    /// Queries the master again if a connected replica reports another replication ID. A master changes its ID when its
+    /// first replica connects, and with the old ID that replica would not be recognised as its copy.
     fn check_history(&mut self, master: &mut Master, id: u64) {
         let own = &master.server;
         let knows_better = |replica: &Server| {
@@ -194,13 +198,13 @@ impl Standalone {
         }
     }
 
-    /// Has the master asked for INFO at once.
+    /// Schedules an immediate `INFO` for the master.
     fn refresh_master(&mut self, master: &mut Master) {
         master.server.refresh_at(self.now);
         self.run_queue.wake_master(&master.name);
     }
 
-    /// Takes up the replicas the master names.
+    /// Adds the new replicas that the master's `INFO` lists.
     fn find_replicas(&mut self, master: &mut Master) {
         let by_name = self.settings.sentinel.announce_hostnames;
         let mut found = false;
@@ -229,7 +233,7 @@ impl Standalone {
         }
     }
 
-    /// How far a replica that was told to follow the new master is.
+    /// Updates the progress of a replica that was pointed at the new master.
     fn reconf_seen(&mut self, master: &mut Master, id: u64) {
         let to = master.server.address.clone();
         let Some(server) = master.server_of_mut(id) else {

@@ -1,5 +1,8 @@
-//! Connections to servers and other sentinels: when they are made and given up, and what is asked on
-//! them regularly.
+//! Maintains the connections of standalone mode, and schedules their periodic PING and `INFO` requests.
+//!
+//! Each server has one connection for commands and one that subscribes to hellos. Each other sentinel has a single
+//! connection, shared by all masters. Polling speeds up while a server is suspect or a failover runs. A silent
+//! connection is replaced, in case only the connection has failed.
 
 mod login;
 pub(super) mod purpose;
@@ -21,27 +24,28 @@ use crate::{
     time::Time,
 };
 
-/// Between two looks at a server while something changes.
+/// The `INFO` period during an outage or a master change.
 const INFO_QUICK: Duration = Duration::from_millis(100);
 
-/// Whose connection it is.
+/// What a connection is used for.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) enum Owner {
-    /// For commands to a server of this master.
+    /// Commands to a server, identified by its master's name and its ID.
     Command(String, u64),
-    /// For the channel of a server of this master.
+    /// The hello subscription on a server, identified in the same way.
     PubSub(String, u64),
-    /// To another sentinel.
+    /// Commands to another sentinel.
     Peer(u64),
 }
 
-/// A connection that owes an answer for so long is made anew, before that counts as silence. Sentinel: half of down-after.
+/// How long a connection may be silent before it is replaced. As in Sentinel, this is half of down-after, so that a new
+/// one is tried before the peer counts as down.
 fn renewal(down_after: Duration) -> Duration {
     down_after.checked_div(2).unwrap_or_default()
 }
 
 impl Standalone {
-    /// Connects to, pings, and asks whoever belongs to a master.
+    /// Connects to, pings and queries the master and its replicas, where that is due.
     pub(super) fn tend(&mut self, master: &mut Master) {
         let ids: Vec<u64> = master.servers().map(|server| server.id).collect();
         for id in ids {
@@ -65,7 +69,7 @@ impl Standalone {
             return;
         };
         let period = if hurries || server.is_in_doubt(now, quick) {
-            // Perhaps it was not in doubt yet when it was last pinged.
+            // The last PING may have been scheduled with the slow period.
             server.command.hurry(now, quick);
             quick
         } else {
@@ -95,12 +99,12 @@ impl Standalone {
             return;
         };
         let (links, outbox) = (&mut self.links, &mut self.outbox);
-        // Our own hellos come back on it: a link that lives is never silent.
+        // Our own hellos come back on this connection, so a working one is never silent.
         let silent = now.since(server.heard) > silence && server.pubsub.stood_for(now) > age;
         if server.pubsub.is_ignored(now) || (silent && server.pubsub.up().is_some()) {
             links.renew(outbox, now, &mut server.pubsub);
         }
-        // Whoever takes no commands has no channel either.
+        // Subscribe only once the command connection works.
         if server.command.up().is_some() {
             let owner = || Owner::PubSub(name.to_owned(), id);
             let to = (owner, server.address.socket());
@@ -108,7 +112,7 @@ impl Standalone {
         }
     }
 
-    /// Asks a server for INFO now, and only what it says from now on counts.
+    /// Requests a server's `INFO` now, and disregards replies to earlier requests.
     pub(super) fn request_info_anew(&mut self, master: &mut Master, id: u64) {
         if let Some(server) = master.server_of_mut(id) {
             server.invalidate_info(self.now);
@@ -116,7 +120,7 @@ impl Standalone {
         self.request_info(master, id);
     }
 
-    /// Asks a server for INFO now.
+    /// Requests a server's `INFO` now.
     pub(super) fn request_info(&mut self, master: &mut Master, id: u64) {
         self.ask(master, id, Purpose::Info, &["INFO"]);
         let next = again(self.now, self.info_period(master, id));
@@ -125,7 +129,7 @@ impl Standalone {
         }
     }
 
-    /// How soon a server is asked again.
+    /// The time until a server's next `INFO`.
     fn info_period(&self, master: &Master, id: u64) -> Duration {
         let Some(server) = master.server_of(id) else {
             return self.periods.info;
@@ -150,7 +154,7 @@ impl Standalone {
         period.min(self.periods.info)
     }
 
-    /// Connects to, and pings, another sentinel.
+    /// Connects to and pings another sentinel, where that is due.
     pub(super) fn tend_peer(&mut self, number: u64) {
         let now = self.now;
         let Some(peer) = self.peers.get(&number) else {
@@ -183,7 +187,7 @@ impl Standalone {
         self.check_permission(number);
     }
 
-    /// Closes a connection; it is made anew when it is needed.
+    /// Closes a connection and handles it as lost, so that it is reopened if it is still needed.
     pub(super) fn disconnect(&mut self, link: LinkId) {
         if self.links.owner(link).is_some() {
             self.outbox.overtake(Output::Disconnect { link });
@@ -191,7 +195,7 @@ impl Standalone {
         }
     }
 
-    /// Ends the connections to a server that is no longer watched.
+    /// Closes both connections to a server.
     pub(super) fn close_links(&mut self, server: &Server) {
         let both = [server.command.id(), server.pubsub.id()];
         for link in both.into_iter().flatten() {
@@ -199,7 +203,7 @@ impl Standalone {
         }
     }
 
-    /// Closes a connection whose owner knows already.
+    /// Closes a connection without informing its owner.
     pub(super) fn close_link(&mut self, link: LinkId) {
         self.links.close(&mut self.outbox, link);
     }
@@ -225,7 +229,7 @@ impl Standalone {
         }
     }
 
-    /// When a master is to be looked after again.
+    /// When a master must next be processed.
     pub(super) fn master_deadline(&self, master: &Master) -> Option<Time> {
         let down_after = master.settings.down_after;
         let expiry = |link: &Link<Purpose>, down: Option<Time>| {

@@ -1,4 +1,7 @@
-//! One monitored master with its replicas and the sentinels that watch it with us.
+//! The state of one monitored master in standalone mode: its settings and epochs, its replicas, the other sentinels
+//! that monitor it, and any failover in progress.
+//!
+//! This module only holds and updates that state. Its siblings send the commands and publish the events.
 
 mod claim;
 mod identity;
@@ -25,36 +28,36 @@ use crate::{
     time::Time,
 };
 
-/// What must not be forgotten of a master's elections.
+/// A master's election state, which must survive a restart.
 #[derive(Debug)]
 pub(crate) struct Term {
-    /// In which the present master was made.
+    /// The epoch in which the current master was promoted.
     pub(crate) config_epoch: u64,
-    /// In which this Duke voted last, and for whom, if that is known.
+    /// The epoch of this Duke's last vote. `leader` is the candidate, if that is known.
     pub(crate) leader_epoch: u64,
     pub(crate) leader: Option<String>,
 }
 
 impl Term {
-    /// This Duke votes for somebody.
+    /// Records this Duke's vote.
     pub(crate) fn vote(&mut self, epoch: u64, candidate: &str) {
         self.leader_epoch = epoch;
         self.leader = Some(candidate.to_owned());
     }
 
-    /// The same server was made master again, in this epoch.
+    /// Records that the same server was promoted again in `epoch`.
     pub(crate) fn renew(&mut self, epoch: u64) {
         self.config_epoch = epoch;
     }
 
-    /// A master was made in this epoch: whom this Duke voted for before is of no interest any more.
+    /// Records a new master in `epoch`, and forgets the candidate of the last vote.
     pub(crate) fn switch(&mut self, epoch: u64) {
         self.renew(epoch);
         self.leader = None;
     }
 }
 
-/// A master's entry in the directory, with what it was printed from.
+/// A master's cached lookup reply, with the values from which it was built.
 #[derive(Debug)]
 pub(crate) struct Listing {
     pub(crate) address: Address,
@@ -66,16 +69,16 @@ pub(crate) struct Listing {
 #[derive(Debug)]
 pub(crate) struct Master {
     pub(crate) name: String,
-    /// Settings as `SENTINEL SET` knows them; who belongs to it is kept in the other fields.
+    /// The options of `SENTINEL SET`. The replicas and sentinels have been moved to the other fields.
     pub(crate) settings: MasterConf,
     pub(crate) term: Ledger<Term>,
-    /// Somebody made it master, or saw that it is: it has an epoch, or replicas were found by it.
+    /// The group is known to have had a real master: it has a configuration epoch, or its configuration lists replicas.
     was_made: bool,
     pub(crate) server: Server,
-    /// By their names, and ids: a name may be an address that another one has by now. Boxed, because a map makes room for eleven
-    /// values as soon as it has one.
+    /// Keyed by name and ID, because a name may be an address that another server has by now. Boxed, because a B-tree
+    /// node allocates room for eleven values.
     pub(crate) replicas: BTreeMap<(String, u64), Box<Server>>,
-    /// By their ids.
+    /// Keyed by sentinel ID.
     pub(crate) sentinels: BTreeMap<String, Witness>,
     pub(crate) agreement: Agreement,
     #[expect(clippy::struct_field_names, reason = "named as in managed mode")]
@@ -83,7 +86,7 @@ pub(crate) struct Master {
 
     pub(crate) ballot: Ballot,
     pub(crate) last_promotion: LastPromotion<u64>,
-    /// What the directory says of it.
+    /// The master's entry in the driver's cache.
     pub(crate) listed: Option<Listing>,
 }
 
@@ -127,7 +130,7 @@ impl Master {
         self.named_server_of_mut(id).map(|(_, server)| server)
     }
 
-    /// The same, beside the name that its connections go by.
+    /// Like [`Self::server_of_mut`], and also returns the master's name.
     pub(crate) fn named_server_of_mut(&mut self, id: u64) -> Option<(&str, &mut Server)> {
         let replicas = self.replicas.values_mut().map(Box::as_mut);
         let mut servers = std::iter::once(&mut self.server).chain(replicas);
@@ -135,18 +138,18 @@ impl Master {
         Some((&self.name, server))
     }
 
-    /// Sentinels that must agree to elect one, of all that are known and this Duke.
+    /// A majority of the known sentinels, including this Duke.
     pub(crate) fn majority(&self) -> usize {
         let known = self.sentinels.len().saturating_add(1);
         known.checked_div(2).unwrap_or(0).saturating_add(1)
     }
 
-    /// Whether the others are to be asked what they think, or for their votes.
+    /// Whether the other sentinels must be asked for their opinions or votes.
     pub(crate) fn consults(&self) -> bool {
         self.server.down.is_some() || self.master_change.candidacy().is_some()
     }
 
-    /// Asks those at once, as soon as they can be, who are not known to find it down.
+    /// Schedules an immediate query of each sentinel that is not known to consider the master down.
     pub(crate) fn ask_again(&mut self, now: Time, life: Duration) {
         let opinions = self
             .sentinels
@@ -157,12 +160,12 @@ impl Master {
         }
     }
 
-    /// How many more replicas may be given the master's data just now, by parallel-syncs.
+    /// How many more replicas `parallel-syncs` allows to start a resync now.
     pub(crate) fn syncs_to_spare(&self, now: Time) -> usize {
         let on_its_way = |server: &Server| {
             let is_behind =
                 server.follows(&self.server.address) && !server.in_touch() && server.down.is_none();
-            // One that does not get in touch for so long may never: others do not wait for it.
+            // A replica that has not connected by then may never do so, and must not hold up the others.
             let is_given_up = now.since(server.next_order) > self.settings.failover_timeout;
             server.next_order > now || (is_behind && !is_given_up)
         };
@@ -170,7 +173,7 @@ impl Master {
         self.syncs_at_once().saturating_sub(busy)
     }
 
-    /// The parallel-syncs asked for, at least one.
+    /// `parallel-syncs`, but at least one.
     pub(crate) fn syncs_at_once(&self) -> usize {
         usize::try_from(self.settings.parallel_syncs.max(1)).unwrap_or(usize::MAX)
     }
@@ -179,7 +182,7 @@ impl Master {
         usize::try_from(self.settings.quorum).unwrap_or(usize::MAX)
     }
 
-    /// What a command is called on its servers.
+    /// A command's name on this group's servers.
     pub(crate) fn renamed<'a>(&'a self, command: &'a str) -> &'a str {
         self.settings
             .renames
@@ -187,21 +190,21 @@ impl Master {
             .map_or(command, String::as_str)
     }
 
-    /// Whether it may be about to be replaced, or is being replaced.
+    /// Whether the master is suspect or is being replaced.
     pub(crate) fn is_in_doubt(&self, now: Time, quick: Duration) -> bool {
         self.master_change.is_on()
             || self.agreement.is_reached()
             || self.server.is_in_doubt(now, quick)
     }
 
-    /// How often the master is pinged, and whoever is in doubt: often enough to see a silence in time,
-    /// and never more seldom than the period allows.
+    /// The PING period for the master and for suspect servers. It is short enough to detect silence in time, and at
+    /// most `most`.
     pub(crate) fn ping_period(&self, most: Duration) -> Duration {
         let quarter = self.settings.down_after.checked_div(4).unwrap_or_default();
         quarter.clamp(PING_PERIOD_MIN, PING_PERIOD_MAX).min(most)
     }
 
-    /// Whether nothing is wrong with it: its word is that of the group.
+    /// Whether the master is up and has recently reported itself as a master, so that servers may be pointed at it.
     pub(crate) fn is_sane(&self, now: Time, info_period: Duration) -> bool {
         let fresh = |at| now.since(at) <= info_period.saturating_mul(2);
         self.server.down.is_none()
@@ -210,20 +213,20 @@ impl Master {
             && self.server.informed.is_some_and(fresh)
     }
 
-    // --- who belongs to it ---
+    // --- members ---
 
     pub(crate) fn add_replica(&mut self, server: Server) {
         self.replicas
             .insert((server.name.clone(), server.id), server.into());
     }
 
-    /// Takes the replicas that are meant out of the group.
+    /// Removes and returns the replicas for which `is_meant` holds.
     pub(crate) fn remove_replicas(&mut self, is_meant: impl Fn(&Server) -> bool) -> Vec<Server> {
         let removed = self.replicas.extract_if(.., |_, server| is_meant(server));
         removed.map(|(_, server)| *server).collect()
     }
 
-    /// The sentinel `id`, whose connection has the number `peer`, watches it, too.
+    /// Adds the sentinel `id`, whose connection has the number `peer`.
     pub(crate) fn add_sentinel(&mut self, now: Time, id: &str, peer: u64) {
         self.sentinels
             .insert(id.to_owned(), Witness::new(now, peer));
@@ -233,7 +236,7 @@ impl Master {
         self.sentinels.remove(id);
     }
 
-    /// Puts a server into the master's place, and the master among the replicas. Returns the id of the former master.
+    /// Makes `promoted` the master, and lists the old master as a replica. Returns the old master's ID.
     pub(crate) fn exchange(&mut self, now: Time, promoted: Server, by_name: bool) -> u64 {
         let mut old = std::mem::replace(&mut self.server, promoted);
         let id = old.id;
@@ -242,7 +245,8 @@ impl Master {
         id
     }
 
-    /// Another tenure begins, which is on disk with the sequence `saved`. Everybody is told at once.
+    /// Resets the state after a promotion, which has the state sequence number `saved`. Schedules immediate hellos to
+    /// announce it.
     pub(crate) fn switch(&mut self, now: Time, origin: Origin, moved: bool, saved: u64) {
         for server in self.servers_mut() {
             server.switch(now);
@@ -250,7 +254,7 @@ impl Master {
         }
         self.server.command.restart_silence(now);
         if origin != Origin::Promoted {
-            // An INFO that is on its way may be of the time before.
+            // An `INFO` reply in flight may predate the promotion.
             self.server.invalidate_info(now);
         }
         for witness in self.sentinels.values_mut() {
@@ -263,7 +267,7 @@ impl Master {
         self.was_made = true;
     }
 
-    /// `SENTINEL RESET`: keeps only settings and epochs, and begins anew with this server.
+    /// `SENTINEL RESET`: keeps only the settings and epochs, and starts again with `server`.
     pub(crate) fn reset(&mut self, server: Server) {
         self.server = server;
         self.replicas.clear();
@@ -275,9 +279,9 @@ impl Master {
         self.ballot.reset();
     }
 
-    // --- its parts ---
+    // --- access to the parts ---
 
-    /// Marks which servers are down and which are back. Returns each change with its event.
+    /// Updates which servers are down. Returns each changed server with its event.
     pub(crate) fn judge(&mut self, now: Time) -> Vec<(u64, &'static str)> {
         let replicas = self.replicas.values_mut().map(|it| (it.as_mut(), false));
         let servers = std::iter::once((&mut self.server, true)).chain(replicas);
@@ -287,7 +291,7 @@ impl Master {
         servers.filter_map(judge).collect()
     }
 
-    /// Hands an answer to INFO to the server that gave it.
+    /// Passes an `INFO` reply to the server that sent it.
     pub(crate) fn record_info(&mut self, now: Time, id: u64, text: &Bytes) -> Option<Update> {
         if self.server.id == id {
             return Some(self.server.record_info(now, text, Some(&self.settings)));
@@ -295,14 +299,14 @@ impl Master {
         Some(self.server_of_mut(id)?.record_info(now, text, None))
     }
 
-    /// Lends out the succession beside the rest of the group, which it decides by.
+    /// Lends out the master change state machine together with the rest of the group, which it needs to read.
     pub(crate) fn with_master_change(&mut self, act: impl FnOnce(&mut MasterChange<u64>, &Self)) {
         let mut master_change = std::mem::take(&mut self.master_change);
         act(&mut master_change, self);
         self.master_change = master_change;
     }
 
-    /// The driver was given this entry for the directory.
+    /// Records the cache entry that the driver was given.
     pub(crate) fn relist(&mut self, listing: Option<Listing>) {
         self.listed = listing;
     }

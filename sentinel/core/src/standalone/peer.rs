@@ -1,5 +1,7 @@
-//! Other sentinels: one connection to each, however many masters it watches with us, and what it
-//! said of each of these.
+//! The state of the other sentinels in standalone mode.
+//!
+//! A [`Peer`] is one sentinel process. It has a single connection, however many masters it monitors with this Duke. A
+//! [`Witness`] holds what that sentinel has reported about one of those masters.
 
 mod addressless;
 mod permission;
@@ -24,20 +26,20 @@ use crate::{
     time::Time,
 };
 
-/// Another sentinel as a process with one connection.
+/// Another sentinel, and the connection to it.
 #[derive(Debug)]
 pub(crate) struct Peer {
     pub(crate) id: String,
     pub(crate) address: Address,
     pub(crate) link: Link<Purpose>,
 
-    /// How long it may be silent until the first of its masters finds it down.
+    /// The shortest down-after among its masters.
     pub(crate) patience: Duration,
-    /// The masters it watches with us.
+    /// The masters that it monitors together with this Duke.
     pub(crate) masters: BTreeSet<String>,
     /// Its ACL does not let this Duke request votes.
     pub(crate) denies_votes: bool,
-    /// When that is checked again.
+    /// When to check that permission again.
     next_check: Time,
     moves: Moves,
 }
@@ -59,7 +61,7 @@ impl Peer {
         }
     }
 
-    /// Whether it answers as ever: one more PONG tells nothing.
+    /// Whether the sentinel has been responding normally, so that another PONG changes nothing.
     pub(crate) fn is_calm(&self, now: Time) -> bool {
         let owes = self.link.silent_since();
         self.link.refusal.is_none()
@@ -67,23 +69,23 @@ impl Peer {
             && owes.is_none_or(|since| now.since(since) <= self.patience)
     }
 
-    /// It announced another address.
+    /// Records a new address that the sentinel has announced.
     pub(crate) fn relocate(&mut self, now: Time, address: Address) {
         let from = std::mem::replace(&mut self.address, address);
         self.moves.record(now, &self.id, from, &self.address);
     }
 
-    /// Its permissions are checked again then.
+    /// Schedules the next permission check.
     fn check_at(&mut self, time: Time) {
         self.next_check = time;
     }
 
-    /// Notes whether it denies vote requests. Returns whether it has just begun to.
+    /// Records whether it denies vote requests. Returns whether it has just begun to.
     fn record_denial(&mut self, denies: bool) -> bool {
         !std::mem::replace(&mut self.denies_votes, denies) && denies
     }
 
-    /// The shortest down-after of its masters is this one.
+    /// Sets the shortest down-after among its masters.
     pub(crate) fn tolerate(&mut self, silence: Duration) {
         self.patience = silence;
     }
@@ -112,7 +114,8 @@ impl Peers {
 }
 
 impl Standalone {
-    /// The sentinel `id` watches `master` with us. Returns the number of its connection, which all its masters share.
+    /// Records that the sentinel `id` monitors `master`. Returns the number of its connection, which all its masters
+    /// share.
     pub(super) fn join_peer(&mut self, master: &str, id: &str, address: &Address) -> u64 {
         let known = self.peers.iter().find(|(_, peer)| peer.id == id);
         let number = known.map_or_else(|| self.links.number(), |(number, _)| *number);
@@ -124,7 +127,7 @@ impl Standalone {
         number
     }
 
-    /// The sentinel is not known for `master` any more.
+    /// Removes `master` from a sentinel, and drops the sentinel if that was its last.
     pub(super) fn leave_peer(&mut self, master: &str, number: u64) {
         let unused = self.peers.get_mut(number).is_some_and(|peer| {
             peer.masters.remove(master);
@@ -135,7 +138,7 @@ impl Standalone {
         }
     }
 
-    /// The sentinel is not known for any master any more.
+    /// Drops a sentinel and closes its connection.
     pub(super) fn drop_peer(&mut self, number: u64) {
         if let Some(peer) = self.peers.0.remove(&number) {
             self.timers.set(Sleeper::Peer(number), None);
@@ -146,34 +149,34 @@ impl Standalone {
     }
 }
 
-/// A hello after which both sentinels agreed, with what this Duke believed then.
+/// A hello that agreed with this Duke, and this Duke's state at the time.
 #[derive(Debug)]
 struct Heard {
     text: Bytes,
-    /// Where its sentinel was.
+    /// The sender's address.
     at: Address,
-    /// Where the master was, and in which epoch it was made.
+    /// The master's address. `config_epoch` is the epoch of its promotion.
     master: Address,
     config_epoch: u64,
 }
 
-/// What another sentinel thinks of one master.
+/// Another sentinel's view of one master.
 #[derive(Debug)]
 pub(crate) struct Witness {
-    /// Its connection.
+    /// The number of its connection.
     pub(crate) peer: u64,
     pub(crate) down: Option<Time>,
-    /// What it said of the master.
+    /// Whether it considers the master down, and its vote.
     pub(crate) opinion: Opinion,
     pub(crate) last_hello: Time,
-    /// Its last hello, if it may be said again without being read.
+    /// Its last hello, if a repeat of that needs no parsing.
     heard: Option<Heard>,
     pub(crate) next_hello: Time,
-    /// The current epoch in its last hello that was read, believed or not.
+    /// The current epoch in its last parsed hello, even if that was rejected as implausible.
     pub(crate) current_epoch: u64,
-    /// The config epoch it believes in, by its last hello, if it named the same master as we do.
+    /// The configuration epoch in its last hello, if that named our master.
     pub(crate) believes: Option<u64>,
-    /// The config epoch and the master it named in its last hello, if that is another one than ours.
+    /// The configuration epoch and the master in its last hello, if that named another master.
     pub(crate) differs: Option<(u64, Address)>,
 }
 
@@ -192,29 +195,29 @@ impl Witness {
         }
     }
 
-    /// Marks it down or back. Returns the event if that is a change.
+    /// Updates whether the sentinel is down. Returns the event if that has changed.
     pub(crate) fn judge(&mut self, now: Time, is_silent: bool) -> Option<&'static str> {
         mark(&mut self.down, now, is_silent)
     }
 
-    /// The next hello is sent to it then.
+    /// Schedules the next hello to it.
     pub(crate) fn hello_at(&mut self, time: Time) {
         self.next_hello = time;
     }
 
-    /// It said hello in this epoch.
+    /// Records the current epoch from its hello.
     pub(crate) fn record_epoch(&mut self, epoch: u64) {
         self.current_epoch = epoch;
     }
 
-    /// It said hello, and named a master of this epoch: ours, or an `other` one.
+    /// Records a hello that names a master of `config_epoch`: ours, or an `other` one.
     pub(crate) fn record_hello(&mut self, now: Time, config_epoch: u64, other: Option<Address>) {
         self.last_hello = now;
         self.believes = other.is_none().then_some(config_epoch);
         self.differs = other.map(|address| (config_epoch, address));
     }
 
-    /// Keeps the text of its last hello, said from `at`, if that agreed with our `master` of this epoch.
+    /// Caches its last hello, sent from `at`, if that agreed with our `master` and `config_epoch`.
     pub(crate) fn cache_hello(
         &mut self,
         text: &[u8],
@@ -230,7 +233,7 @@ impl Witness {
         });
     }
 
-    /// Whether this is the hello that was kept, whatever its current epoch, and nothing has changed since.
+    /// Whether `text` equals the cached hello apart from the current epoch, and our own state is unchanged.
     pub(crate) fn is_cached(
         &self,
         text: &[u8],
@@ -246,12 +249,12 @@ impl Witness {
         })
     }
 
-    /// It repeated its last hello.
+    /// Records a repeat of its last hello.
     pub(crate) fn repeated(&mut self, now: Time) {
         self.last_hello = now;
     }
 
-    /// The master is another one: what it said of the one before tells nothing.
+    /// Forgets its reports, because the master has changed.
     pub(crate) fn switch(&mut self) {
         self.opinion.forget();
         (self.believes, self.differs, self.heard) = (None, None, None);

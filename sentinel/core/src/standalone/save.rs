@@ -1,4 +1,7 @@
-//! What must survive a restart, as lines of sentinel.conf; and whoever waits for them to be written.
+//! Persists standalone mode's state by rewriting `sentinel.conf`, and resumes the work that waits for a write.
+//!
+//! The file holds the settings, epochs, masters, replicas and other sentinels, in Redis Sentinel's format. It is
+//! rendered only when the driver starts a write, so many changes can share one.
 
 use std::{borrow::Cow, collections::BTreeMap, fmt::Display, time::Duration};
 
@@ -13,13 +16,13 @@ use crate::{
     words::yes_no,
 };
 
-/// What the disk said is believed for so long: it may be full since.
+/// How long the result of the last write shows whether the disk works. It may have filled up since.
 const DISK_NEWS_LIFE: Duration = Duration::from_secs(10);
 
 /// The value of a master's setting, unless it is the default.
 type Setting = fn(&MasterConf) -> Option<Cow<'_, str>>;
 
-/// What is configured of a master, or set by command.
+/// The per-master settings, from the configuration or from `SENTINEL SET`.
 const SETTINGS: [(&str, Setting); 8] = [
     ("sentinel down-after-milliseconds", |it| {
         unless(millis(it.down_after), 30_000)
@@ -43,25 +46,25 @@ const SETTINGS: [(&str, Setting); 8] = [
     }),
 ];
 
-/// Lines that are read, and written by their other names.
+/// Directives that are accepted, but rewritten under their other names.
 const ALIASES: [&str; 2] = [
     "sentinel known-slave",
     "sentinel primary-reboot-down-after-period",
 ];
 
 impl Standalone {
-    /// Has the file written before anything emitted from now on leaves; says under which number.
+    /// Schedules a write of the file, and returns its sequence number. Outputs emitted from now on wait for it.
     pub(super) fn save(&mut self) -> u64 {
         self.outbox.persist(String::new())
     }
 
-    /// The same of something that was changed.
+    /// Like [`Self::save`], for a change to a `Ledger`.
     pub(super) fn persist(&mut self, unsaved: Unsaved) -> u64 {
         unsaved.settle();
         self.save()
     }
 
-    /// Whether it is known that the file can be written, or cannot; if not, that is found out now.
+    /// Whether a recent write has shown if the disk works. If not, starts one.
     pub(super) fn knows_disk(&mut self) -> bool {
         let known = self
             .disk_heard
@@ -72,13 +75,13 @@ impl Standalone {
         known
     }
 
-    /// The whole file as it is to be.
+    /// Renders the whole file.
     pub(super) fn printed(&self) -> String {
         let mut owned = self.print_own();
         owned.extend(self.print_masters());
         owned.extend(self.print_announced());
         for (key, line) in &self.settings.added {
-            // Who takes a command away on the command line does so at every start, and may do it once.
+            // These are given on the command line at every start, and a command can be renamed only once.
             let is_given_again = key.starts_with("sentinel ") || key == "rename-command";
             if is_given_again || owned.iter().any(|owned| owned.key == *key) {
                 continue;
@@ -137,9 +140,10 @@ impl Standalone {
         ]
     }
 
-    /// Visits each master once: when many of thousands fail, every vote and every new master waits for this.
+    /// Renders the masters' lines in a single pass. When many of thousands fail, every vote and promotion waits for
+    /// this.
     fn print_masters(&self) -> impl Iterator<Item = Owned> {
-        // A name stays a name: its address may be another one after a restart.
+        // Store names unresolved, because their addresses may differ after a restart.
         let by_name = self.settings.sentinel.resolve_hostnames;
         let peers = self.peers.iter().map(|(number, peer)| {
             let (host, port) = (peer.address.written(by_name), peer.address.port);
@@ -194,8 +198,7 @@ impl Standalone {
         self.outbox.acknowledge(sequence);
         self.settle_saving(sequence, &Frame::ok());
         self.run_scripts();
-        // A candidate's own vote may be on disk now, or the epoch of an order; and clients may be told of a new
-        // master.
+        // A candidate's vote or a leader's epoch may be durable now, and a new master may be ready to announce.
         let concerned = |master: &Master| master.master_change.is_on() || master.listed.is_none();
         for master in self.masters.values().filter(|master| concerned(master)) {
             self.run_queue.wake_master(&master.name);
@@ -217,12 +220,12 @@ impl Standalone {
     }
 }
 
-/// A value, if there is one.
+/// The quoted value, unless it is empty.
 fn given(value: &str) -> Option<Cow<'_, str>> {
     (!value.is_empty()).then(|| quote(value))
 }
 
-/// A number, if it is not the usual one.
+/// The number, unless it is the default.
 fn unless(value: u64, usual: u64) -> Option<Cow<'static, str>> {
     (value != usual).then(|| value.to_string().into())
 }

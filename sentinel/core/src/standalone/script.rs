@@ -1,7 +1,7 @@
-//! Programs that are run on events: which wait, which run, and what becomes of one that fails.
+//! Queues and runs the notification and client reconfiguration scripts.
 //!
-//! Decides by stock's rules: at most sixteen at a time, ten attempts, half a minute before the second
-//! and twice as long before every further one, a minute for each run.
+//! The limits are Redis Sentinel's. At most 16 scripts run at once, each for at most a minute. A script that exits with
+//! status 1 or is killed gets up to ten attempts. The first retry follows after 30 seconds, and the delay then doubles.
 
 use std::{collections::VecDeque, time::Duration};
 
@@ -17,26 +17,26 @@ const QUEUE_MAX: usize = 256;
 const RUNNING_MAX: usize = 16;
 const ATTEMPTS_MAX: u32 = 10;
 
-/// The programs that run or wait, the oldest first.
+/// The running and waiting scripts, oldest first.
 #[derive(Debug, Default)]
 pub(crate) struct Scripts {
     pub(crate) jobs: VecDeque<Job>,
 }
 
-/// One program to be run.
+/// One script invocation.
 #[derive(Debug)]
 pub(crate) struct Job {
     pub(crate) words: Vec<String>,
-    /// How often it was tried.
+    /// How often it has been started.
     pub(crate) attempts: u32,
     pub(crate) state: State,
-    /// It does not run before everything up to this sequence is on disk.
+    /// The state sequence number that must be durable before it runs.
     needs: u64,
 }
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum State {
-    /// To be run then.
+    /// It is due at this time.
     Waiting(Time),
     Running {
         script: ScriptId,
@@ -47,7 +47,7 @@ pub(crate) enum State {
 }
 
 impl Standalone {
-    /// Has a program run.
+    /// Queues a script.
     pub(crate) fn schedule(&mut self, words: Vec<String>) {
         self.schedule_behind(words, 0);
     }
@@ -68,8 +68,8 @@ impl Standalone {
         self.timers.set(Sleeper::Scripts, Some(self.now));
     }
 
-    /// Tells the clients' own program that the master is elsewhere: `from` and `to` are `ip port`. Not before that is on disk,
-    /// as no client is told before.
+    /// Queues `client-reconfig-script` for a master change. `from` and `to` have the form `ip port`. Like replies to
+    /// clients, it waits until the new master is on disk.
     pub(crate) fn run_reconfig(&mut self, master: &Master, role: &str, from: &str, to: &str) {
         let script = &master.settings.reconfig_script;
         if script.is_empty() {
@@ -91,7 +91,7 @@ impl Standalone {
         self.scripts.jobs.iter().filter(running).count()
     }
 
-    /// Starts what may run, ends what runs too long.
+    /// Starts the scripts that are due, and kills those that have run too long.
     pub(crate) fn run_scripts(&mut self) {
         let now = self.now;
         let mut room = RUNNING_MAX.saturating_sub(self.running());

@@ -1,5 +1,8 @@
-//! What is known of one data server: its two connections, what it says of itself, and how far it is
-//! in a failover.
+//! The state of one data server in standalone mode: its two connections, its last `INFO`, and its progress in a
+//! failover.
+//!
+//! This module also decides whether the server is subjectively down. Any server is down after `down-after-milliseconds`
+//! of silence. A master is also down if it has become a replica, or loads for too long after a restart.
 
 pub(super) mod order;
 mod reconf;
@@ -24,76 +27,78 @@ use crate::{
     time::Time,
 };
 
-/// Between two INFOs of a replica that is merely out of touch with its master. Sentinel: one second, too.
+/// The `INFO` period for a server that has not settled in its role, such as a disconnected replica. Sentinel uses one
+/// second too.
 pub(super) const INFO_UNSETTLED: Duration = Duration::from_secs(1);
-/// Between two orders to one server.
+/// The minimum time between two attempts to repoint one server.
 const ORDER_PERIOD: Duration = Duration::from_secs(1);
-/// The longest that a leader takes from the moment a master made way until there is a master again.
+/// The longest that a leader takes from demoting a master to promoting a server.
 const MOVE: Duration = Duration::from_secs(2);
-/// For so long another address of a server is not taken for another server: it may lead to one in the end.
+/// How long a second address of a server is remembered. It may later belong to another server.
 const ALIAS_LIFE: Duration = Duration::from_mins(10);
 
 /// One data server.
 #[derive(Debug)]
 pub(crate) struct Server {
-    /// Numbered by the engine, never used twice.
+    /// Assigned by the engine and never reused.
     pub(crate) id: u64,
     pub(crate) address: Address,
-    /// Other addresses at which the same process answered, and when.
+    /// Other addresses at which the same process has replied, and when.
     aliases: Vec<(Address, Time)>,
-    /// The name it had when it was found, for replicas.
+    /// A replica's name in events and replies: its address when it was discovered.
     pub(crate) name: String,
     pub(crate) command: Link<Purpose>,
     pub(crate) pubsub: Link<Purpose>,
-    /// When anything was last heard of its channel.
+    /// When the last message arrived on its subscription.
     pub(crate) heard: Time,
 
     pub(crate) info: Info,
     pub(crate) info_text: Option<Bytes>,
-    /// When INFO was last answered on the present connection.
+    /// When the last valid `INFO` arrived. Cleared when that becomes outdated, for example by a reconnection.
     pub(crate) informed: Option<Time>,
-    /// When INFO was last answered on any connection.
+    /// When the last `INFO` arrived, on any connection.
     pub(crate) info_at: Option<Time>,
     pub(crate) next_info: Time,
     pub(crate) next_hello: Time,
     pub(crate) role_since: Time,
-    /// Whether the role it reports is that of a replica; before it reports any, what it should be.
+    /// Whether it reports itself as a replica. Until its first `INFO`, this is the expected role.
     pub(crate) reports_slave: bool,
-    /// Since when it is in the middle of its own `FAILOVER`.
+    /// When it was first seen running its own `FAILOVER`.
     fails_over: Option<Time>,
-    /// When it last said that it is a master.
+    /// When it last reported itself as a master.
     pub(crate) last_master: Option<Time>,
-    /// When it came back as another process that is a replica: what it held as a master is gone for good.
+    /// When it restarted as a replica, and so lost the state that it had as master.
     role_lost: Option<Time>,
     pub(crate) down: Option<Time>,
-    /// When it was last down, to tell the sane from the shaky.
+    /// When it was last down, to tell stable servers from flapping ones.
     last_down: Option<Time>,
-    /// It restarted then and has not answered PING since.
+    /// When it restarted, if it has not replied with PONG since.
     pub(crate) rebooted: Option<Time>,
     /// `SCRIPT KILL` was sent while it was down.
     pub(crate) script_kill_sent: bool,
-    /// A former master is one here only until it is told to follow, or seen following: stock goes by roles, not by data.
+    /// A former master counts as one only until it is repointed or seen as a replica. Like Redis Sentinel, this mode
+    /// tracks roles and not data.
     pub(crate) data_state: DataState,
     pub(crate) reconf: Reconf,
-    /// What the name means by which it calls its master, if it was told one.
+    /// The resolved address of its master, if it replicates from a hostname.
     followed: Option<Address>,
-    /// Since when it follows the wrong master.
+    /// Since when it has been replicating from the wrong master.
     stray: Option<Time>,
-    /// It is not given orders again before then.
+    /// The earliest time to repoint it again.
     pub(crate) next_order: Time,
     pub(crate) order_log: OrderLog,
 }
 
-/// What is news in a server's INFO.
+/// What has changed in a server's `INFO`.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Update {
-    /// It is another process than before.
+    /// Its run ID has changed.
     pub(crate) restarted: bool,
     pub(crate) role_changed: bool,
 }
 
 impl Server {
-    /// This process did not run for a while: neither silence nor a wrong role lasted for that.
+    /// Deducts a stall of this process from the server's silence, and from its time in a wrong role or loading.
     pub(crate) fn forgive(&mut self, now: Time, lapse: Lapse) {
         self.command.forgive(now, lapse);
         for since in [&mut self.role_since].into_iter().chain(&mut self.rebooted) {
@@ -137,12 +142,12 @@ impl Server {
         }
     }
 
-    /// Whether one of its connections is missing, or of no use because we may do nothing on it.
+    /// Whether one of its connections is missing, or useless because the server rejects our commands.
     pub(crate) fn is_disconnected(&self) -> bool {
         self.command.refusal.is_some() || self.command.up().is_none() || self.pubsub.up().is_none()
     }
 
-    /// Whether it follows the server at `master`.
+    /// Whether it is configured to replicate from `master`.
     pub(crate) fn follows(&self, master: &Address) -> bool {
         match &self.info.role {
             Role::Replica { host, port, .. } => {
@@ -153,7 +158,7 @@ impl Server {
         }
     }
 
-    /// The host and port of its master, if it calls that by a name.
+    /// The host and port of its master, if that host is a name.
     pub(crate) fn followed_name(&self) -> Option<(&str, u16)> {
         let Role::Replica { host, port, .. } = &self.info.role else {
             return None;
@@ -162,38 +167,38 @@ impl Server {
         is_name.then_some((host, *port))
     }
 
-    /// `host` was found to mean `ip`, which may be the name by which it calls its master.
+    /// Records that `host` resolves to `ip`, if that is the name of its master.
     pub(crate) fn learn_name(&mut self, host: &str, ip: IpAddr) {
         if let Some((_, port)) = self.followed_name().filter(|(own, _)| *own == host) {
             self.followed = Some(Address::new(host, port, Some(ip)));
         }
     }
 
-    /// Whether it is the master that `other` follows, by whatever name that calls it: servers may have been told a host name,
-    /// or an address in another network.
+    /// Whether this server is the master of `other`. Replication IDs are compared too, because `other` may know it by a
+    /// hostname or by an address in another network.
     pub(crate) fn leads(&self, other: &Self) -> bool {
         let (own, theirs) = (&self.info.lineage, &other.info.lineage);
         let shares = other.in_touch() && own.is_known() && own.now == theirs.now;
         self.info.role == Role::Master && (other.follows(&self.address) || shares)
     }
 
-    /// Whether it has just been made a replica: by a leader who may yet promote another one or give it its role back, and whom
-    /// no election has excluded.
+    /// Whether it has only just become a replica. A leader may then still be running a switchover, which no election
+    /// has ruled out.
     pub(crate) fn has_just_stepped_down(&self, now: Time) -> bool {
         self.reports_slave && self.down.is_none() && now.since(self.role_since) < MOVE
     }
 
-    /// Whether it was master before the present one, and may not know that it is none any more.
+    /// Whether it is a former master that may still be accepting writes.
     pub(crate) fn is_former(&self) -> bool {
         self.data_state == DataState::Former
     }
 
-    /// Whether it is in touch with its master.
+    /// Whether its link to its master is up.
     pub(crate) fn in_touch(&self) -> bool {
         self.info.role.is_in_touch()
     }
 
-    /// Whether it answers as ever, within `patience`: one more PONG tells nothing.
+    /// Whether it has been responding normally, within `patience`, so that another PONG changes nothing.
     pub(crate) fn is_calm(&self, now: Time, patience: Duration) -> bool {
         let owes = self.command.silent_since();
         self.down.is_none()
@@ -203,25 +208,25 @@ impl Server {
             && owes.is_none_or(|since| now.since(since) <= patience)
     }
 
-    /// Whether it owes an answer for longer than it may take, `quick`, or is down.
+    /// Whether it is down, or has been silent for at least `quick`.
     pub(crate) fn is_in_doubt(&self, now: Time, quick: Duration) -> bool {
         let owes = self.command.silent_since();
         self.down.is_some() || owes.is_some_and(|since| now.since(since) >= quick)
     }
 
-    /// Whether it can be talked to and has said what it is.
+    /// Whether it is connected and its `INFO` is fresh.
     pub(crate) fn is_known(&self) -> bool {
         self.command.up().is_some() && self.informed.is_some()
     }
 
-    /// What it said is not what it is any more.
+    /// Marks its `INFO` as outdated, including replies in flight, and schedules a new request.
     pub(crate) fn invalidate_info(&mut self, now: Time) {
         self.informed = None;
         self.next_info = now;
         self.command.ignore_pending(|it| *it == Purpose::Info);
     }
 
-    /// What was ordered and not answered yet.
+    /// The unanswered requests that belong to role changes.
     pub(crate) fn orders(&self) -> BTreeSet<RequestId> {
         self.unanswered(|purpose| {
             matches!(
@@ -231,7 +236,7 @@ impl Server {
         })
     }
 
-    /// Requests of a kind that were not answered yet.
+    /// The unanswered requests whose purpose `is_meant` accepts.
     pub(crate) fn unanswered(&self, is_meant: impl Fn(&Purpose) -> bool) -> BTreeSet<RequestId> {
         let asked = self.command.pending();
         asked
@@ -240,18 +245,18 @@ impl Server {
             .collect()
     }
 
-    /// Whether it has been up, as far as this Duke saw, for `span`.
+    /// Whether this Duke has not seen it down within the last `span`.
     pub(crate) fn was_up_for(&self, now: Time, span: Duration) -> bool {
         let calm = self.last_down.is_none_or(|last| now.since(last) > span);
         self.down.is_none() && calm
     }
 
-    /// Whether both are one process, as far as they have said.
+    /// Whether both have reported the same run ID.
     pub(crate) fn is_one_with(&self, other: &Self) -> bool {
         !self.info.run_id.is_empty() && self.info.run_id == other.info.run_id
     }
 
-    /// Whether an address leads to it, or did lately.
+    /// Whether this is its address, or a recent alias.
     pub(crate) fn is_at(&self, address: &Address, now: Time) -> bool {
         let lately = |(alias, since): &(Address, Time)| {
             now.since(*since) <= ALIAS_LIFE && alias.same(address)
@@ -259,38 +264,39 @@ impl Server {
         self.address.same(address) || self.aliases.iter().any(lately)
     }
 
-    /// The same process answered at this address, too.
+    /// Records another address at which the same process has replied.
     pub(crate) fn add_alias(&mut self, now: Time, address: Address) {
         self.aliases.push((address, now));
     }
 
-    // --- when it is asked and told ---
+    // --- scheduling ---
 
-    /// It is next asked for INFO then.
+    /// Schedules the next `INFO`.
     pub(crate) fn refresh_at(&mut self, time: Time) {
         self.next_info = time;
     }
 
-    /// The next hello is published on it then.
+    /// Schedules the next hello.
     pub(crate) fn hello_at(&mut self, time: Time) {
         self.next_hello = time;
     }
 
-    /// The periods have changed: nothing waits longer than the new ones allow.
+    /// Brings pending requests forward after the periods have changed.
     pub(crate) fn hurry(&mut self, now: Time, periods: &Periods) {
         self.command.hurry(now, periods.ping);
         self.next_info = self.next_info.min(now.after(periods.info));
         self.next_hello = self.next_hello.min(now.after(periods.publish));
     }
 
-    // --- what it says ---
+    // --- replies ---
 
-    /// Its channel showed life.
+    /// Records a message on its subscription.
     pub(crate) fn channel_heard(&mut self, now: Time) {
         self.heard = now;
     }
 
-    /// Takes its answer to PING. Returns whether `SCRIPT KILL` is to be sent: once, if a script keeps it down.
+    /// Records a reply to PING. Returns whether to send `SCRIPT KILL`, which happens once if a script keeps the server
+    /// down.
     pub(crate) fn record_pong(&mut self, now: Time, reply: &Frame) -> bool {
         self.command.ponged(now, reply);
         self.rebooted.take_if(|_| is_pong(reply));
@@ -298,7 +304,7 @@ impl Server {
         busy && self.down.is_some() && !std::mem::replace(&mut self.script_kill_sent, true)
     }
 
-    /// Takes its answer to INFO; `as_master` has its group's settings if it is the master.
+    /// Records a reply to `INFO`. `as_master` has the group's settings if this server is the master.
     pub(crate) fn record_info(
         &mut self,
         now: Time,
@@ -311,7 +317,7 @@ impl Server {
             self.info_text = Some(text.clone());
             let known = std::mem::replace(&mut self.info, info::read(text));
             restarted = !known.run_id.is_empty() && known.run_id != self.info.run_id;
-            // A former master may have followed the present one and been promoted again, all of it unseen.
+            // A former master may have been repointed and promoted again without this Duke noticing.
             if self.is_former() && known.lineage.now != self.info.lineage.now {
                 self.role_since = now;
             }
@@ -328,15 +334,16 @@ impl Server {
             (self.reports_slave, self.role_since) = (slave, now);
         }
         if role_changed || self.info.loading || (slave && !self.in_touch()) {
-            // Its next INFO was planned for a server that has settled. One that loads, or waits for its copy, knows neither its
-            // keys nor their history.
+            // The next `INFO` was scheduled for a settled server. One that is loading or waiting for a sync does not
+            // report its final keys or replication ID yet.
             self.next_info = self.next_info.min(now.after(INFO_UNSETTLED));
         }
         if let Some(settings) = as_master.filter(|_| restarted) {
             if settings.reboot_down_after > Duration::ZERO {
                 self.rebooted = Some(now);
             }
-            // The others know of a master that was found down meanwhile, and stock's tests want to see it come back.
+            // If the master was down recently, the others already know, and Redis Sentinel's tests expect it to come
+            // back.
             if self.was_up_for(now, settings.down_after) {
                 self.role_lost.get_or_insert(now);
             }
@@ -351,15 +358,15 @@ impl Server {
         }
     }
 
-    /// Marks it down or back by its group's settings. Returns the event if that is a change.
+    /// Updates whether the server is down. Returns the event if that has changed.
     pub(crate) fn judge(
         &mut self,
         now: Time,
         settings: &MasterConf,
         is_master: bool,
     ) -> Option<&'static str> {
-        // Sentinel gives a master that reports another role two more INFO periods. Here it gets down-after, and one that
-        // restarted gets nothing: it has no master's work to go on with.
+        // Sentinel gives a master that reports another role two more `INFO` periods. Duke gives it only down-after, and
+        // no time at all if it has restarted, because it then has no work as a master to resume.
         let for_long = self.role_lost.is_some() || now.since(self.role_since) > settings.down_after;
         let reboot = settings.reboot_down_after;
         let loads =
@@ -374,28 +381,28 @@ impl Server {
         Some(event)
     }
 
-    /// Whether its own `FAILOVER` is to be aborted now, having lasted longer than `patience`; never without one.
+    /// Whether to abort its own `FAILOVER` now, because that has lasted longer than `patience`. Never true for `None`.
     pub(crate) fn is_stuck(&mut self, now: Time, patience: Option<Duration>) -> bool {
         self.fails_over = self.info.fails_over.then(|| self.fails_over.unwrap_or(now));
         let is_over = |since: &mut Time| patience.is_some_and(|most| now.since(*since) > most);
         self.fails_over.take_if(is_over).is_some()
     }
 
-    // --- its place in the group ---
+    // --- role in the group ---
 
-    /// Notes whether it follows the wrong master now. Returns for how long, if it does.
+    /// Records whether it replicates from the wrong master. If so, returns for how long.
     pub(crate) fn mark_stray(&mut self, now: Time, strays: bool) -> Option<Duration> {
         self.stray = strays.then(|| self.stray.unwrap_or(now));
         self.stray.map(|since| now.since(since))
     }
 
-    /// It was told to follow the master.
+    /// Records that it was pointed at the master.
     pub(crate) fn pointed(&mut self, now: Time) {
         self.next_order = now.after(ORDER_PERIOD);
         self.stray = None;
     }
 
-    /// It made way for the present master, and its clients were now cut off by the order to follow that one.
+    /// Records that this old master was pointed at the new one, which also disconnected its clients.
     pub(crate) fn cut_off(&mut self, now: Time) {
         self.data_state = DataState::Unseen;
         self.next_order = now.after(ORDER_PERIOD);
@@ -403,7 +410,8 @@ impl Server {
         self.reconf.begin(now);
     }
 
-    /// An order was withdrawn before it left. If it was to follow a new master it is given again, to a master at once.
+    /// Handles a role change that was withdrawn before it was sent. Repointing after a failover is repeated, at once if
+    /// the server is a master.
     pub(crate) fn order_withdrawn(&mut self) {
         if matches!(self.reconf, Reconf::Sent(_)) {
             self.reconf.reset();
@@ -413,14 +421,14 @@ impl Server {
         }
     }
 
-    /// It was the master, and is listed among the replicas from now on. Others may have made it follow already.
+    /// Turns the master into a listed replica. Another sentinel may already have repointed it.
     pub(crate) fn depose(&mut self, now: Time, by_name: bool) {
         self.data_state = DataState::Former;
         self.name = self.address.joined(by_name);
         self.invalidate_info(now);
     }
 
-    /// Another master's tenure begins. Forgets what was about the last one.
+    /// Forgets the state that concerned the previous master.
     pub(crate) fn switch(&mut self, now: Time) {
         (self.down, self.last_down, self.stray) = (None, None, None);
         (self.rebooted, self.role_lost) = (None, None);

@@ -1,4 +1,8 @@
-//! Clients: who each is, what it subscribed to, and in which order its commands are answered.
+//! Client sessions in standalone mode: each client's user, subscriptions and queued commands.
+//!
+//! A client's commands are answered in order. If one must wait, for example for a file or a DNS lookup, that client's
+//! later commands are queued while other clients continue. The queues are bounded, and a client that exceeds the limit
+//! is disconnected.
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -18,43 +22,43 @@ use crate::{
     words::{Words, unknown},
 };
 
-/// Commands of one client that may wait for an earlier one of its own.
+/// How many commands of one client may be queued behind a waiting one.
 const BACKLOG_MAX: usize = 1024;
 
-/// What a client wants to be answered, by `CLIENT REPLY`.
+/// The client's `CLIENT REPLY` mode.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Replies {
-    /// Everything.
+    /// `ON`: every command is answered.
     All,
-    /// Nothing.
+    /// `OFF`: no command is answered.
     None,
-    /// Everything but its next command.
+    /// `SKIP`: the next command is not answered.
     NotTheNext,
 }
 
-/// What a command is answered with.
+/// The outcome of a command.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Reply {
-    /// This.
+    /// Send this reply.
     Now(Frame),
-    /// `+OK` or an error, once the file with this number is written or cannot be.
+    /// Reply `+OK` once the state with this sequence number is written, or an error if that fails.
     WhenSaved(u64),
-    /// The command is to be given again: something it needs was asked for.
+    /// Run the command again later, when what it needs is available.
     AskAgain,
-    /// The answer comes when this is done.
+    /// Reply when this operation has finished.
     Later(Awaited),
-    /// Nothing.
+    /// Send no reply.
     None,
 }
 
-/// What a client's answer waits for.
+/// The operation for which a client's reply waits.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Awaited {
-    /// That sentinel.conf is written, with this sequence.
+    /// The write of `sentinel.conf` with this sequence number.
     Saved(u64),
-    /// That the file of users is read.
+    /// The read of the ACL file.
     UsersRead,
-    /// That it is written.
+    /// The write of the ACL file.
     UsersWritten,
 }
 
@@ -63,18 +67,18 @@ pub(crate) enum Awaited {
 pub(crate) struct Session {
     pub(crate) info: ClientInfo,
     pub(crate) joined: Time,
-    /// Whom it logged in as, if it may do anything at all.
+    /// The client's user. `None` if it must authenticate first.
     pub(crate) user: Option<String>,
     pub(crate) lib_name: String,
     pub(crate) lib_ver: String,
     pub(crate) last_command: String,
     pub(crate) last_at: Time,
     replies: Replies,
-    /// Its last command is not answered yet.
+    /// Its last command has not been answered yet.
     waiting: bool,
-    /// That command is not to be answered at all.
+    /// The reply to that command is suppressed.
     mute: bool,
-    /// Commands behind that one.
+    /// The commands queued behind it.
     backlog: VecDeque<Vec<Bytes>>,
 }
 
@@ -95,7 +99,7 @@ impl Session {
         }
     }
 
-    /// It proved to be this user.
+    /// Records a successful login.
     pub(crate) fn log_in(&mut self, user: &str) {
         self.user = Some(user.to_owned());
     }
@@ -115,12 +119,12 @@ impl Session {
         true
     }
 
-    /// Whether one of its commands waits for an answer, or for its turn.
+    /// Whether one of its commands is waiting or queued.
     fn is_busy(&self) -> bool {
         self.waiting || !self.backlog.is_empty()
     }
 
-    /// Whether its next command would be answered at once, in the usual way.
+    /// Whether its next command would get an immediate, ordinary reply.
     pub(crate) fn takes_answers(&self) -> bool {
         !self.is_busy() && !self.info.only_listens() && self.replies == Replies::All
     }
@@ -130,19 +134,19 @@ impl Session {
 #[derive(Debug, Default)]
 pub(crate) struct Sessions {
     all: BTreeMap<ClientId, Box<Session>>,
-    /// Those that subscribed to something.
+    /// The clients with subscriptions.
     pub(crate) subscribers: BTreeSet<ClientId>,
-    /// Those with commands behind one that waits.
+    /// The clients with queued commands.
     behind: BTreeSet<ClientId>,
-    /// The memory that these commands take.
+    /// The memory of the queued commands.
     backlogs: Holdings,
-    /// Those whose answers wait for a file, in the order in which they asked.
+    /// The clients whose replies wait for file I/O, in the order of their requests.
     waiters: VecDeque<(Awaited, ClientId)>,
-    /// Those that are closed once they have been answered.
+    /// The clients to disconnect after their current reply.
     leaving: Vec<ClientId>,
-    /// How many ever connected.
+    /// The total number of connections received.
     pub(crate) joined: u64,
-    /// How many commands they ever sent.
+    /// The total number of commands processed.
     pub(crate) commands: u64,
 }
 
@@ -159,7 +163,7 @@ impl Sessions {
         self.all.get_mut(&client).map(Box::as_mut)
     }
 
-    /// Counts commands of a client; the last one had this name and came then.
+    /// Counts a client's commands. `name` and `at` describe the last one.
     pub(crate) fn count_commands(&mut self, client: ClientId, count: u64, name: &str, at: Time) {
         self.commands = self.commands.saturating_add(count);
         if let Some(session) = self.get_mut(client) {
@@ -170,7 +174,7 @@ impl Sessions {
         }
     }
 
-    /// `SUBSCRIBE` and its kin.
+    /// `SUBSCRIBE`, `PSUBSCRIBE`, `UNSUBSCRIBE` or `PUNSUBSCRIBE`.
     pub(crate) fn change_subscriptions(
         &mut self,
         client: ClientId,
@@ -193,23 +197,23 @@ impl Sessions {
         replies
     }
 
-    /// Has a client closed behind the answer to its present command.
+    /// Disconnects a client after the reply to its current command.
     pub(crate) fn close_after_reply(&mut self, client: ClientId) {
         self.leaving.push(client);
     }
 
-    /// Takes the client that has waited longest for something that `is_done`.
+    /// Takes the client that has waited longest for an operation that `is_done`.
     pub(crate) fn next_waiter(&mut self, is_done: impl Fn(Awaited) -> bool) -> Option<ClientId> {
         let first = self.waiters.iter().position(|(it, _)| is_done(*it))?;
         self.waiters.remove(first).map(|(_, client)| client)
     }
 
-    /// Whether any client has commands that are still to be looked at.
+    /// Whether any client has queued commands.
     pub(crate) fn has_backlog(&self) -> bool {
         !self.behind.is_empty()
     }
 
-    /// A client is gone.
+    /// Removes a client.
     pub(crate) fn leave(&mut self, client: ClientId) {
         self.all.remove(&client);
         self.subscribers.remove(&client);
@@ -217,7 +221,8 @@ impl Sessions {
         self.backlogs.note(client, 0);
     }
 
-    /// Keeps a client's command for later, where `put` says. Returns who has to go because too much waits, if anybody.
+    /// Queues a client's command at the end that `put` selects. Returns a client to disconnect if the queues exceed
+    /// their limits.
     fn defer(
         &mut self,
         client: ClientId,
@@ -234,7 +239,7 @@ impl Sessions {
             .or_else(|| self.backlogs.greediest(client))
     }
 
-    /// The next command that was kept for later, unless the client waits for an answer.
+    /// Takes the client's next queued command, unless it is waiting for a reply.
     fn next_deferred(&mut self, client: ClientId) -> Option<Vec<Bytes>> {
         let session = self.all.get_mut(&client).filter(|it| !it.waiting)?;
         let Some(words) = session.backlog.pop_front() else {
@@ -248,13 +253,14 @@ impl Sessions {
     }
 }
 
-/// What a stranger is told in protected mode. Redis: the first sentence.
+/// The error for a remote client in protected mode. Its first sentence is Redis's.
 const PROTECTED: &str = "DENIED Redis is running in protected mode because protected mode is enabled and no \
                          password is set for the default user. Only clients of this host are served. Set \
                          requirepass, or protected-mode no if the network keeps strangers away.";
 
 impl Standalone {
-    /// A client connected, with a certificate that names these users; in protected mode strangers are turned away.
+    /// Handles a new client, whose certificate names `users`. Protected mode rejects remote clients if no password is
+    /// set.
     pub(super) fn join(&mut self, client: ClientId, address: SocketAddr, users: &[String]) {
         self.sessions.joined = self.sessions.joined.saturating_add(1);
         let user = self.users.newcomer();
@@ -270,7 +276,7 @@ impl Standalone {
         self.trust(client);
     }
 
-    /// A client sent a command.
+    /// Handles a client's command, or queues it behind an earlier one.
     pub(super) fn asked(&mut self, client: ClientId, words: Vec<Bytes>) {
         if self.answer_quickly(client, &words) {
             return;
@@ -326,7 +332,7 @@ impl Standalone {
         }
     }
 
-    /// The client's next command is not looked at before this one is answered.
+    /// Holds back the client's further commands until `awaited` has finished.
     fn wait(&mut self, client: ClientId, before: Option<Replies>, awaited: Awaited) {
         self.sessions.waiters.push_back((awaited, client));
         let mute = self.is_mute(client, before);
@@ -336,7 +342,7 @@ impl Standalone {
         }
     }
 
-    /// Whether the command just obeyed is to be answered at all; `before` is what held when it came.
+    /// Whether to suppress the reply to the command that has just run. `before` is the reply mode when it arrived.
     fn is_mute(&mut self, client: ClientId, before: Option<Replies>) -> bool {
         let Some(session) = self.sessions.all.get_mut(&client) else {
             return false;
@@ -349,7 +355,7 @@ impl Standalone {
         session.replies == Replies::None
     }
 
-    /// Answers a command that was to be answered later, and goes on with those behind it.
+    /// Sends a deferred reply, and resumes the queued commands.
     pub(super) fn answer_later(&mut self, client: ClientId, reply: Frame) {
         self.end_wait(client, reply);
         for client in std::mem::take(&mut self.sessions.leaving) {
@@ -358,7 +364,7 @@ impl Standalone {
         self.resume();
     }
 
-    /// Answers the command a client waits for, if it wants to be answered.
+    /// Ends a client's wait, and sends the reply unless it is suppressed.
     pub(super) fn end_wait(&mut self, client: ClientId, reply: Frame) {
         if let Some(session) = self.sessions.all.get_mut(&client) {
             session.waiting = false;
@@ -368,7 +374,7 @@ impl Standalone {
         }
     }
 
-    /// Goes on with clients whose commands waited for something.
+    /// Runs the queued commands of all clients that are not waiting for file I/O.
     pub(super) fn resume(&mut self) {
         let waiters = self.sessions.waiters.iter();
         let waited_for: BTreeSet<ClientId> = waiters.map(|(_, client)| *client).collect();
@@ -388,8 +394,8 @@ impl Standalone {
         }
     }
 
-    /// A client has said nothing for as long as it may. As stock: whoever listens to events, or waits for an
-    /// answer, may say nothing.
+    /// Disconnects a client that has reached the idle timeout. As in Redis Sentinel, subscribers and clients that wait
+    /// for a reply are exempt.
     pub(super) fn quiet(&mut self, client: ClientId) {
         let idle =
             |session: &Session| session.info.subscriptions.count() == 0 && !session.is_busy();
@@ -398,7 +404,7 @@ impl Standalone {
         }
     }
 
-    /// Ends a client's connection, after what was said to it is sent.
+    /// Closes a client's connection after its pending replies.
     pub(super) fn close(&mut self, client: ClientId) {
         self.sessions.leave(client);
         self.outbox.close(client);

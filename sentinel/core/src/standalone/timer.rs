@@ -1,5 +1,7 @@
-//! Who is to be woken when: an ordered queue, so that thousands of masters cost nothing while they
-//! wait.
+//! Scheduling for standalone mode: timers, and a queue of the work that the current input has caused.
+//!
+//! Timers are kept sorted, so thousands of idle masters cost nothing. Periodic requests are aligned so that they are
+//! sent in batches, and initial connections are spread out.
 
 mod period;
 
@@ -16,33 +18,33 @@ use crate::{
     time::{Time, millis},
 };
 
-/// What is done again and again is done on a beat, this part of its period long: thousands of servers
-/// are then asked in a hundred turns a second, not each in a turn of its own. Periods that are multiples
-/// of each other meet on it, so that what goes to one server goes in one packet.
+/// Periodic work is aligned to a grid with this many steps per period. Thousands of servers are then polled in a
+/// hundred batches a second, not one by one. Periods that are multiples of each other coincide, so one server's
+/// requests share a packet.
 const BEATS: u64 = 25;
-/// The longest beat, in milliseconds.
+/// The maximum step of that grid, in milliseconds.
 const BEAT_MAX_MS: u64 = 10;
 
-/// When to do again what was done now, and is done each `period`; a little sooner rather than later.
+/// When to repeat work that was done `now`, rounded down to the grid for its `period`.
 pub(crate) fn again(now: Time, period: Duration) -> Time {
     let beat = (millis(period) / BEATS).clamp(1, BEAT_MAX_MS);
     let due = now.after(period).as_millis();
     Time::from_millis(due.saturating_sub(due.checked_rem(beat).unwrap_or(0)))
 }
 
-/// When servers that became known together are first connected to: so many at a time, since ten thousand
-/// handshakes at once take so long that servers would seem silent which are only waited upon.
+/// Spreads out the first connections to servers that are added together. Ten thousand simultaneous handshakes would
+/// take so long that healthy servers would seem silent.
 #[derive(Debug, Default)]
 pub(crate) struct Turns {
     next: Time,
     taken: u32,
 }
 
-/// Servers of one turn, and how long it takes.
+/// The number of servers in one batch, and the time between batches.
 const TURN: (u32, Duration) = (48, Duration::from_millis(16));
 
 impl Turns {
-    /// The next turn; now, if there were not too many.
+    /// When to connect to the next server. This is `now` unless the current batch is full.
     pub(crate) fn take(&mut self, now: Time) -> Time {
         let (most, span) = TURN;
         if self.next < now {
@@ -56,17 +58,17 @@ impl Turns {
     }
 }
 
-/// Somebody who waits.
+/// The owner of a timer.
 #[derive(Clone, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub(crate) enum Sleeper {
-    /// Those whose commands wait for the end of a move.
+    /// The clients whose commands wait for a master change to finish.
     Clients,
     Master(String),
     Peer(u64),
     Scripts,
 }
 
-/// One time for each sleeper.
+/// At most one deadline for each [`Sleeper`].
 #[derive(Debug, Default)]
 pub(crate) struct Timers {
     queue: BTreeSet<(Time, Sleeper)>,
@@ -74,7 +76,7 @@ pub(crate) struct Timers {
 }
 
 impl Timers {
-    /// Wakes `sleeper` then and at no other time.
+    /// Replaces the deadline of `sleeper`. `None` cancels it.
     pub(crate) fn set(&mut self, sleeper: Sleeper, time: Option<Time>) {
         let before = match time {
             Some(time) => self.times.insert(sleeper.clone(), time),
@@ -91,17 +93,17 @@ impl Timers {
         }
     }
 
-    /// The next time somebody is to be woken.
+    /// The earliest deadline.
     pub(crate) fn next(&self) -> Option<Time> {
         self.queue.first().map(|(time, _)| *time)
     }
 
-    /// Whether this one's time has come.
+    /// Whether this deadline has been reached.
     pub(crate) fn is_due(&self, sleeper: &Sleeper, now: Time) -> bool {
         self.times.get(sleeper).is_some_and(|time| *time <= now)
     }
 
-    /// Takes one whose time has come.
+    /// Takes one timer that has expired.
     pub(crate) fn due(&mut self, now: Time) -> Option<Sleeper> {
         if self.next()? > now {
             return None;
@@ -112,7 +114,7 @@ impl Timers {
     }
 }
 
-/// What is to be attended to before the present input is done with.
+/// The work to finish before the current input is done.
 #[derive(Debug, Default)]
 pub(crate) struct RunQueue {
     peers: BTreeSet<u64>,
@@ -120,32 +122,32 @@ pub(crate) struct RunQueue {
     masters: BTreeSet<String>,
 }
 
-/// One thing of the [`RunQueue`].
+/// One item of the [`RunQueue`].
 #[derive(Debug)]
 pub(crate) enum Task {
     Peer(u64),
-    /// A hello, and the text from which it was read.
+    /// A hello, and the text from which it was parsed.
     Hello(Hello, Bytes),
     Master(String),
 }
 
 impl RunQueue {
-    /// Something happened to this master.
+    /// Queues a master for processing.
     pub(crate) fn wake_master(&mut self, name: impl Into<String>) {
         self.masters.insert(name.into());
     }
 
-    /// Something happened to this sentinel.
+    /// Queues a sentinel for processing.
     pub(crate) fn wake_peer(&mut self, number: u64) {
         self.peers.insert(number);
     }
 
-    /// A hello was heard that may tell something new.
+    /// Queues a hello that may contain new information.
     pub(crate) fn push_hello(&mut self, hello: Hello, text: Bytes) {
         self.hellos.push_back((hello, text));
     }
 
-    /// The next task. Masters come last, so that each is attended to once for all that concerns it.
+    /// The next task. Masters come last, so that each is processed once for all the changes that concern it.
     pub(crate) fn pop(&mut self) -> Option<Task> {
         if let Some(number) = self.peers.pop_first() {
             Some(Task::Peer(number))
@@ -156,7 +158,7 @@ impl RunQueue {
         }
     }
 
-    /// A master is watched no more.
+    /// Removes a master that is no longer monitored.
     pub(crate) fn cancel_master(&mut self, name: &str) {
         self.masters.remove(name);
     }

@@ -1,29 +1,31 @@
-//! What was refused for want of permission, for `ACL LOG`: the newest first, alike ones counted.
+//! The log of denied commands and logins that `ACL LOG` returns.
+//!
+//! It is bounded, lists the newest entry first, and counts repeated denials in one entry.
 
 use std::{collections::VecDeque, time::Duration};
 
 use crate::time::Time;
 
-/// How many entries are kept. The server: `acllog-max-len`.
+/// The maximum number of entries, like the default of Redis's `acllog-max-len`.
 pub(crate) const ENTRIES_MAX: usize = 128;
-/// Alike refusals within this span are one entry.
+/// A denial that repeats within this time is counted in the existing entry.
 const ALIKE_WITHIN: Duration = Duration::from_mins(1);
 
-/// Why something was refused.
+/// Why a request was denied.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Reason {
-    /// A wrong password, or nobody of that name.
+    /// The password is wrong, or the user does not exist.
     Auth,
-    /// A certificate that names nobody who may log in.
+    /// The client's certificate names no enabled user.
     Certificate,
-    /// The command.
+    /// The user may not run the command.
     Command,
-    /// A channel it names.
+    /// The user may not access a channel.
     Channel,
 }
 
 impl Reason {
-    /// The server's word for it.
+    /// The value of `reason` in `ACL LOG`.
     pub(crate) const fn word(self) -> &'static str {
         match self {
             Self::Auth => "auth",
@@ -34,7 +36,7 @@ impl Reason {
     }
 }
 
-/// What was refused.
+/// A denied request.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) struct Denial {
     pub(crate) reason: Reason,
@@ -43,19 +45,19 @@ pub(crate) struct Denial {
     pub(crate) user: String,
 }
 
-/// One or more alike refusals.
+/// One or more identical denials.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) struct Entry {
     pub(crate) id: u64,
     pub(crate) count: u64,
     pub(crate) denial: Denial,
-    /// Whoever was refused last, as `CLIENT LIST` shows it.
+    /// The client that was denied last, as `CLIENT LIST` shows it.
     pub(crate) client: String,
     pub(crate) first: Time,
     pub(crate) last: Time,
 }
 
-/// All that is kept.
+/// The log's entries.
 #[derive(Debug, Default)]
 pub(crate) struct Log {
     entries: VecDeque<Entry>,
@@ -63,7 +65,7 @@ pub(crate) struct Log {
 }
 
 impl Log {
-    /// Notes a refusal.
+    /// Records a denial.
     pub(crate) fn note(&mut self, now: Time, denial: Denial, client: String) {
         let alike = self
             .entries
@@ -87,12 +89,12 @@ impl Log {
         self.entries.truncate(ENTRIES_MAX);
     }
 
-    /// Forgets everything.
+    /// Removes all entries.
     pub(crate) fn clear(&mut self) {
         self.entries.clear();
     }
 
-    /// The newest first.
+    /// The entries, newest first.
     pub(crate) fn entries(&self) -> impl Iterator<Item = &Entry> {
         self.entries.iter()
     }

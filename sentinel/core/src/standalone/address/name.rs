@@ -1,4 +1,7 @@
-//! Hosts' names, where they may stand for addresses, and what becomes of connections when they mean another one.
+//! Resolves hostnames if `resolve-hostnames` is on, and reconnects when a name's IP address changes.
+//!
+//! Lookups run in the background. A failed lookup keeps the last known address, so a DNS outage does not disconnect any
+//! server.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -10,19 +13,19 @@ use crate::{
     standalone::Standalone,
 };
 
-/// What is known of hosts' names.
+/// The cached and pending lookups.
 #[derive(Debug, Default)]
 pub(crate) struct Resolver {
-    /// The last address of each name that ever had one.
+    /// The last address of each name that has ever resolved.
     names: BTreeMap<String, IpAddr>,
     /// The names that are being looked up.
     asked: BTreeSet<String>,
-    /// The answer that has just come, while commands go on that have waited for one.
+    /// The lookup result that has just arrived. It is set only while the commands that waited for it are resumed.
     news: Option<(String, Option<IpAddr>)>,
 }
 
 impl Resolver {
-    /// Whether a name has an address, if that was found out in this very moment.
+    /// Whether a name resolved, if its lookup has finished just now.
     pub(crate) fn has_address_now(&self, host: &str) -> Option<bool> {
         let (_, address) = self.news.as_ref().filter(|(name, _)| name == host)?;
         Some(address.is_some())
@@ -30,12 +33,12 @@ impl Resolver {
 }
 
 impl Standalone {
-    /// The address a host had last; none if it has none, or was never looked up.
+    /// The last known IP address of a host. `None` if it has never resolved.
     pub(crate) fn lookup(&self, host: &str) -> Option<IpAddr> {
         crate::sentinel_conf::ip(host).or_else(|| self.resolver.names.get(host).copied())
     }
 
-    /// The same, and has the name looked up again where names may stand at all.
+    /// Like [`Self::lookup`], and also starts a new lookup if `resolve-hostnames` is on.
     pub(crate) fn resolve(&mut self, host: &str) -> Option<IpAddr> {
         if crate::sentinel_conf::ip(host).is_none()
             && self.settings.sentinel.resolve_hostnames

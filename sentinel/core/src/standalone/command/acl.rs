@@ -1,4 +1,6 @@
-//! `ACL`: users at run time.
+//! The `ACL` command, which inspects and changes users at runtime.
+//!
+//! Every change revokes the driver's permission to answer clients from its cache, so that new rules apply at once.
 
 mod file;
 
@@ -22,7 +24,7 @@ use crate::{
     words::{Words, lines, unknown_sub, wrong_sub_arity},
 };
 
-/// How many entries `ACL LOG` tells of if it is not said.
+/// How many entries `ACL LOG` returns by default.
 const LOG_DEFAULT: usize = 10;
 
 impl Standalone {
@@ -93,7 +95,7 @@ impl Standalone {
         Frame::ok()
     }
 
-    /// Closes the connections of everybody a rule says; the one that asks is answered first.
+    /// Disconnects the clients of every user for which `leaves` holds. The requesting `client` gets its reply first.
     fn part_from(&mut self, client: Option<ClientId>, leaves: impl Fn(&str) -> bool) {
         let theirs: Vec<ClientId> = self
             .sessions

@@ -1,4 +1,6 @@
-//! `CLIENT`: what connections say of themselves and can do to each other.
+//! The `CLIENT` command, which names, lists and closes client connections.
+//!
+//! Subcommands that make no sense for a sentinel, such as `PAUSE` and `TRACKING`, are accepted and have no effect.
 
 use std::{collections::BTreeSet, fmt::Write as _};
 
@@ -15,7 +17,7 @@ use crate::{
     words::{Words, lines, shortened, unknown_sub},
 };
 
-/// Text for people, which RESP3 marks as such.
+/// Human-readable text, which RESP3 sends as a verbatim string.
 fn prose(text: String) -> Frame {
     Frame::Verbatim {
         format: *b"txt",
@@ -43,7 +45,7 @@ impl Standalone {
             "help" => lines(HELP),
             "getredir" => Frame::Integer(-1),
             "unblock" => Frame::Integer(0),
-            // Nothing is paused, tracked or evicted here; who asks for it is not refused, as stock.
+            // Duke does not pause, track or evict clients, but accepts these subcommands as Redis Sentinel does.
             "no-evict" if !matches!(words.lower(2).as_str(), "on" | "off") => {
                 Frame::error("ERR syntax error")
             }

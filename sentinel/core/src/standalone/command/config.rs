@@ -1,4 +1,6 @@
-//! `SENTINEL CONFIG`: what can be changed of this Duke, all or nothing.
+//! `SENTINEL CONFIG GET` and `SET`, for this Duke's own options.
+//!
+//! `SET` validates all options before it changes any, and replies once the configuration file is written.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +13,7 @@ use crate::{
     words::{Words, yes_no},
 };
 
-/// The options, in the order in which they are told.
+/// The options, in the order in which `GET` lists them.
 const OPTIONS: &[&str] = &[
     "resolve-hostnames",
     "announce-hostnames",
@@ -83,13 +85,13 @@ impl Standalone {
             )));
         }
         if option == "announce-hostnames" {
-            // Every entry of the directory may read differently now.
+            // Every cached master address may have changed.
             for name in self.masters.keys() {
                 self.run_queue.wake_master(name);
             }
         }
         if option.starts_with("sentinel-") {
-            // New credentials count from the next connection on: it is made now.
+            // Credentials are sent when connecting, so reconnect to apply them.
             let links: Vec<_> = self
                 .peers
                 .values()
@@ -102,7 +104,7 @@ impl Standalone {
     }
 }
 
-/// The options and values, if every one of them can be set.
+/// Parses the options and values. Fails if any of them is invalid.
 fn config_pairs(words: Words<'_>) -> Result<Vec<(String, String)>, String> {
     let mut pairs: Vec<(String, String)> = Vec::new();
     let mut at = 3;

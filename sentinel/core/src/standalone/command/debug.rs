@@ -1,10 +1,11 @@
-//! `SENTINEL DEBUG` and `SIMULATE-FAILURE`: time constants and crashes, for tests.
+//! `SENTINEL DEBUG` and `SENTINEL SIMULATE-FAILURE`, with which tests change timing constants and trigger crashes
+//! during a failover.
 
 use duke_resp::Frame;
 
 use crate::{standalone::Standalone, time::millis, words::Words};
 
-/// Where this process is to crash on purpose.
+/// The points of a failover at which this process crashes on purpose.
 #[derive(Debug, Default)]
 pub(crate) struct Crashes {
     pub(crate) after_election: bool,
@@ -49,7 +50,7 @@ impl Standalone {
             refusal = self.periods.set(name, value).err();
             at = at.saturating_add(2);
         }
-        // Whoever waits by an old period is looked after anew.
+        // Reschedule whatever is waiting under an old period.
         let now = self.now;
         let names: Vec<String> = self.masters.keys().cloned().collect();
         for name in names {

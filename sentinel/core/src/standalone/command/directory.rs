@@ -1,9 +1,8 @@
-//! Where masters are, as clients are told all the time: printed once, and handed to the shell, which
-//! then answers by itself.
+//! Maintains the cached replies to `SENTINEL GET-MASTER-ADDR-BY-NAME`, which the driver sends without calling the
+//! engine.
 //!
-//! Decides what stands in the directory and who is trusted to be answered from it. A master whose present
-//! address is not on disk yet does not stand there: who is told of it writes there. Trusted is who has no
-//! request under way, may ask, and wants to be answered as usual.
+//! A master is listed only once its address is on disk, because clients will write to it. A client is *trusted* to be
+//! answered from the cache only if it has the permission, has no outstanding request, and expects ordinary replies.
 
 use duke_resp::{Bytes, Frame};
 
@@ -19,7 +18,7 @@ use crate::{
 };
 
 impl Standalone {
-    /// The answer to the question where a master is.
+    /// The reply to a master lookup.
     pub(crate) fn address_reply(&self, address: &Address) -> Frame {
         Frame::Array(vec![
             Frame::bulk(self.host(address)),
@@ -27,7 +26,7 @@ impl Standalone {
         ])
     }
 
-    /// Brings a master's entry up to date.
+    /// Updates a master's cache entry.
     pub(crate) fn publish_directory(&mut self, master: &mut Master) {
         let address = &master.server.address;
         let by_name = self.settings.sentinel.announce_hostnames;
@@ -50,8 +49,7 @@ impl Standalone {
         self.tell(Output::Directory { name, reply });
     }
 
-    /// Answers the question where a master is if nothing about it is unusual; false if it must be looked
-    /// at like any other command.
+    /// The fast path for a master lookup. Returns false if the request needs the normal command handling.
     pub(crate) fn answer_quickly(&mut self, client: ClientId, words: &[Bytes]) -> bool {
         let [command, sub, name] = words else {
             return false;
@@ -73,14 +71,14 @@ impl Standalone {
         true
     }
 
-    /// Has the shell answer a client's questions, if that may be.
+    /// Lets the driver answer this client from the cache, if it qualifies.
     pub(crate) fn trust(&mut self, client: ClientId) {
         if self.is_trusted(client) {
             self.tell(Output::Trust { client });
         }
     }
 
-    /// Whether the client is owed nothing, and would be answered from the directory.
+    /// Whether the client may be answered from the cache.
     fn is_trusted(&self, client: ClientId) -> bool {
         let Some(session) = self.sessions.get(&client) else {
             return false;

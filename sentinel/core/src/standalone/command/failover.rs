@@ -1,4 +1,8 @@
-//! `SENTINEL FAILOVER` and `RESET`.
+//! `SENTINEL FAILOVER`, which replaces a master on request, and `SENTINEL RESET`, which forgets what was discovered
+//! about it.
+//!
+//! A plain failover needs no votes, while `COORDINATED` holds an election first. Commands that would close a master's
+//! connections wait while a master change is half done.
 
 use std::time::Duration;
 
@@ -11,12 +15,12 @@ use crate::{
     words::{Words, no_master},
 };
 
-/// How long a coordinated failover lets clients write on behind the answer to its order. Stock needs a tick of 100 ms or
-/// more for each step up to there, and who orders one may count on a last write, as Valkey's tests do.
+/// How long clients may keep writing after the reply to a coordinated failover. Valkey's sentinel takes a tick of at
+/// least 100 ms for each step before the pause, and callers such as Valkey's tests rely on one last write.
 const NOTICE: Duration = Duration::from_millis(100);
-/// Between two looks at a command that waits for the end of a move.
+/// How often to retry a command that waits for a master change to finish.
 const LOOK_AGAIN: Duration = Duration::from_millis(10);
-/// A master that owes a PONG for longer is not waited for to confirm the end of its pause.
+/// After this much silence, stop waiting for a master to confirm the end of its pause.
 const RELEASE_PATIENCE: Duration = Duration::from_millis(500);
 
 impl Standalone {
@@ -33,7 +37,7 @@ impl Standalone {
         done.unwrap_or_else(no_master)
     }
 
-    /// Why no failover can begin now, if none can.
+    /// The error reply if no failover can start now.
     fn failover_fault(&self, master: &Master) -> Option<Frame> {
         let is_being_moved =
             master.server.is_known() && master.server.has_just_stepped_down(self.now);
@@ -44,7 +48,7 @@ impl Standalone {
         nobody.then(|| Frame::error("NOGOODSLAVE No suitable replica to promote"))
     }
 
-    /// As Valkey 9: an election, and a master that hands over.
+    /// `SENTINEL FAILOVER … COORDINATED`, as in Valkey 9: an election, followed by a switchover that pauses writes.
     fn coordinate_failover(&mut self, master: &mut Master) -> Frame {
         if let Some(fault) = self.failover_fault(master) {
             return fault;
@@ -57,7 +61,7 @@ impl Standalone {
         Frame::ok()
     }
 
-    /// As stock: nobody else is asked, the order itself is enough.
+    /// Plain `SENTINEL FAILOVER`. As in Redis Sentinel, it needs no agreement from other sentinels.
     fn order_failover(&mut self, master: &mut Master) -> Frame {
         if let Some(fault) = self.failover_fault(master) {
             return fault;
@@ -72,8 +76,8 @@ impl Standalone {
         Frame::ok()
     }
 
-    /// Whether a command that would end the connections of these masters has to wait, and is looked at again soon: one of them
-    /// would be left holding its clients' writes, or without a master.
+    /// Whether a command that closes these masters' connections must wait, because it would leave writes paused or a
+    /// group without a master. If so, schedules a retry.
     pub(super) fn waits_for_move(&mut self, is_meant: impl Fn(&str) -> bool) -> bool {
         let is_half_way = |master: &Master| {
             let cut = master.last_promotion.cut();

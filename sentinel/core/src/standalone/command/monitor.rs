@@ -1,4 +1,6 @@
-//! `SENTINEL MONITOR` and `REMOVE`.
+//! `SENTINEL MONITOR` and `SENTINEL REMOVE`, which start and stop the monitoring of a master.
+//!
+//! Both reply only once the configuration file has been written.
 
 use duke_resp::Frame;
 
@@ -38,7 +40,7 @@ impl Standalone {
             return refused("ERR Invalid port number.");
         };
         if sentinel_conf::ip(host).is_none() {
-            // What it meant before may be another group's master by now.
+            // Resolve the name again, because a cached address may belong to another group's master by now.
             let Some(has_address) = self.resolver.has_address_now(host) else {
                 self.resolve(host);
                 return Reply::AskAgain;
@@ -57,7 +59,7 @@ impl Standalone {
         let settings = MasterConf {
             down_after: self.periods.down_after,
             failover_timeout: self.periods.failover_timeout,
-            // It may have been watched before, and voted about in any epoch until now.
+            // This Duke may have monitored the master before, and voted in any epoch so far.
             leader_epoch: *self.current_epoch,
             ..MasterConf::new(place, u32::try_from(quorum).unwrap_or(u32::MAX))
         };
@@ -65,7 +67,7 @@ impl Standalone {
         self.watch(&name, settings);
         let sequence = self.save();
         self.with(&name, |duke, master| {
-            // Nobody is sent there before a crash could make us forget it.
+            // Clients are not given the address until it would survive a crash.
             master
                 .last_promotion
                 .begin(duke.now, Origin::Configured, false, sequence);

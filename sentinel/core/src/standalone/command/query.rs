@@ -1,4 +1,7 @@
-//! `SENTINEL` subcommands that tell something: the address, the quorum, our opinion, cached INFO.
+//! The `SENTINEL` subcommands `GET-MASTER-ADDR-BY-NAME`, `CKQUORUM`, `IS-MASTER-DOWN-BY-ADDR`, `INFO-CACHE` and
+//! `PENDING-SCRIPTS`.
+//!
+//! All are read-only, except that another sentinel requests a vote with `IS-MASTER-DOWN-BY-ADDR`.
 
 use duke_resp::Frame;
 
@@ -42,14 +45,14 @@ impl Standalone {
         quorum_reply(usable, master.quorum(), master.majority(), fault, &hints)
     }
 
-    /// `is-master-down-by-addr ip port epoch id`: our opinion, and our vote.
+    /// `is-master-down-by-addr ip port epoch id`: returns this Duke's opinion and, unless `id` is `*`, its vote.
     pub(super) fn tell_opinion(&mut self, words: Words<'_>) -> Frame {
         let (port, epoch) = (words.text(3).parse::<u16>(), words.text(4).parse::<u64>());
         let (Ok(port), Ok(epoch)) = (port, epoch) else {
             return Frame::error("ERR value is not an integer or out of range");
         };
         let (host, candidate) = (words.text(2), words.text(5).to_owned());
-        // Read once: many masters that are down are asked about ten times a second.
+        // Parse the address once. Many masters may be down, and each is asked about ten times a second.
         let asked = Address::new(host, port, self.lookup(host));
         let Some(name) = self.name_at(&asked) else {
             return answer(Finding::default(), ("*".to_owned(), 0));
@@ -59,13 +62,13 @@ impl Standalone {
             let (down, gone) = (master.server.down.is_some(), false);
             let finding = Finding { down, gone };
             if candidate == "*" {
-                // Whoever asks finds it down, perhaps only since we asked for the last time.
+                // The sender considers the master down, perhaps only since we last asked it.
                 if down && !master.agreement.is_reached() {
                     master.ask_again(now, life);
                 }
                 return answer(finding, ("*".to_owned(), 0));
             }
-            // Whoever stands for election finds the master down.
+            // A candidate considers the master down.
             if let Some(witness) = master.sentinels.get_mut(&candidate) {
                 witness.opinion.asks(now);
             }

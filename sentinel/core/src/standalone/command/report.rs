@@ -1,5 +1,6 @@
-//! What is told of masters, replicas and sentinels: fields and their order are stock's, since its own
-//! suite reads some by position. And INFO about this process.
+//! Builds the replies that describe masters, replicas and sentinels, and this process's own `INFO`.
+//!
+//! The fields and their order follow Redis Sentinel, whose test suite reads some of them by position.
 
 use duke_resp::Frame;
 
@@ -69,7 +70,7 @@ impl Standalone {
         fields.frame()
     }
 
-    /// What is told of every server.
+    /// The fields that masters and replicas have in common.
     fn instance<'a>(
         &self,
         master: &Master,

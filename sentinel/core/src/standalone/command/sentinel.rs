@@ -1,4 +1,4 @@
-//! `SENTINEL`: which subcommand is whose.
+//! Dispatches the subcommands of `SENTINEL`, and identifies those whose replies need not wait for the disk.
 
 use duke_resp::Frame;
 
@@ -9,7 +9,7 @@ use crate::{
     words::{Words, no_master, unknown_sub},
 };
 
-/// Whether a subcommand changes nothing that must be remembered.
+/// Whether a subcommand changes no durable state.
 pub(super) fn only_looks(words: Words<'_>) -> bool {
     match words.lower(1).as_str() {
         "ckquorum"
@@ -27,7 +27,7 @@ pub(super) fn only_looks(words: Words<'_>) -> bool {
         | "replicas"
         | "sentinels"
         | "slaves" => true,
-        // Our opinion without our vote.
+        // With `*`, the request asks only for an opinion, not for a vote.
         "is-master-down-by-addr" | "is-primary-down-by-addr" => words.text(5) == "*",
         "config" => words.lower(2) == "get",
         _ => false,
@@ -46,7 +46,7 @@ impl Standalone {
             "remove" => return self.remove_command(&name),
             "reset" => return self.reset_command(words),
             "set" => return self.set_command(words),
-            // Whoever cannot write can neither vote nor lead.
+            // A Duke that cannot write its file can neither vote nor lead, so check the disk first.
             "ckquorum" if !self.knows_disk() => return Reply::AskAgain,
             "ckquorum" => self.check_quorum(&name),
             "debug" => self.debug_command(words),

@@ -1,4 +1,7 @@
-//! `SENTINEL SET`: what can be changed of a monitored master, option by option.
+//! `SENTINEL SET`, which changes the options of a monitored master.
+//!
+//! Options are applied in order, and those before an invalid one stay applied. `OK` is sent only once the configuration
+//! file has been written.
 
 use duke_resp::Frame;
 
@@ -9,8 +12,8 @@ use crate::{
     words::{Words, no_master},
 };
 
-/// The refusal of words that cannot be written down: those that are no text, and as Valkey those with characters that could begin
-/// a new line of the file.
+/// The error for arguments that cannot be stored safely. These are invalid UTF-8 and, as in Valkey, control characters,
+/// which could start a new line in the file.
 pub(super) fn unwritable(words: Words<'_>, command: &str) -> Option<Frame> {
     words.0.iter().enumerate().find_map(|(index, word)| {
         let why = if word.iter().any(u8::is_ascii_control) {
@@ -25,7 +28,7 @@ pub(super) fn unwritable(words: Words<'_>, command: &str) -> Option<Frame> {
     })
 }
 
-/// How an option ended.
+/// The result of setting one option. `Done` has the number of values that it consumed.
 enum Set {
     Done(usize),
     Refused(Frame),
@@ -57,7 +60,7 @@ impl Standalone {
         }
     }
 
-    /// Whether a script must be looked at before it can be set.
+    /// Starts a check of each new script's file. Returns whether the command must wait for one.
     fn asks_for_files(&mut self, words: Words<'_>) -> bool {
         if self.settings.sentinel.deny_scripts_reconfig {
             return false;
@@ -153,7 +156,7 @@ impl Standalone {
         Set::Done(1)
     }
 
-    /// Why a script cannot be set, if it cannot.
+    /// The error reply if this script may not be set.
     fn refuse_script(&self, option: &str, path: &str) -> Option<Frame> {
         if self.settings.sentinel.deny_scripts_reconfig {
             return Some(Frame::error(
@@ -173,7 +176,7 @@ impl Standalone {
         })
     }
 
-    /// New credentials count from the next connection on: it is made now.
+    /// Reconnects to the master and its replicas, so that new credentials apply at once.
     fn reconnect(&mut self, master: &mut Master) {
         for server in master.servers_mut() {
             self.close_links(server);

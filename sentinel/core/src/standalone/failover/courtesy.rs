@@ -1,8 +1,8 @@
-//! What goes with an order is optional: a server that may not write its configuration file or cut off its clients can
-//! be master all the same.
+//! Retries a role change without the optional commands that the server rejects.
 //!
-//! One command that is refused costs the whole transaction. It is given again without whatever was refused, and the
-//! log names the missing right, once for each server. A master that is too full for it is given it again while it holds writes.
+//! A server that denies `CONFIG REWRITE` or `CLIENT KILL` can still be promoted, but one rejected command aborts the
+//! whole transaction. The transaction is then sent again without it, and the missing permission is logged once per
+//! server. If a master rejects it for lack of memory, it is sent again with writes paused.
 
 use duke_resp::{Bytes, Frame};
 
@@ -12,9 +12,9 @@ use crate::{
 };
 
 impl Standalone {
-    /// A command that goes with an order was taken or not.
+    /// Handles the reply to an optional command of the transaction.
     pub(crate) fn courtesy_answered(master: &mut Master, id: u64, what: Courtesy, reply: &Frame) {
-        // A server that is busy, loading or full refuses everything, and only for now.
+        // A busy, loading or full server rejects every command, but only temporarily.
         let is_lasting = |text: &&Bytes| text.starts_with(b"NOPERM") || text.starts_with(b"ERR");
         if let Some(refusal) = reply.as_error().filter(is_lasting)
             && let Some(server) = master.server_of_mut(id)
@@ -27,7 +27,7 @@ impl Standalone {
         }
     }
 
-    /// Gives an order again that came to nothing only because of what went with it. False if that was not why.
+    /// Resends a role change that was aborted only by an optional command or by lack of memory. Returns whether it did.
     pub(crate) fn insist(
         &mut self,
         master: &mut Master,
@@ -61,7 +61,7 @@ impl Standalone {
     }
 }
 
-/// Whether an order is still what is wanted: its answer may have taken long.
+/// Whether a role change is still wanted. Its reply may have taken a long time.
 fn is_meant(master: &Master, id: u64, purpose: &Purpose, given: &Given) -> bool {
     if let Purpose::Role(epoch) = purpose {
         return master.master_change.awaits(id, *epoch);

@@ -1,4 +1,7 @@
-//! After the switch: the other replicas are told to follow the new master, so many at a time.
+//! The last stage of a failover, in which the leader points the other replicas at the new master.
+//!
+//! At most `parallel-syncs` replicas resync at a time, so that the rest can serve reads. When `failover-timeout`
+//! expires, all remaining ones are repointed at once.
 
 use crate::{
     standalone::{
@@ -10,7 +13,7 @@ use crate::{
 };
 
 impl Standalone {
-    /// Tells the replicas whom to follow, so many at a time, until all do or time is up.
+    /// Repoints the next replicas, and ends the failover when all are done or at `until`.
     pub(super) fn reconfigure(&mut self, master: &mut Master, until: Time) {
         let now = self.now;
         let late: Vec<u64> = master
@@ -31,7 +34,7 @@ impl Standalone {
             server, replicas, ..
         } = master;
         for other in replicas.values_mut().filter(|it| it.is_one_with(server)) {
-            // Another address of the new master: there is nobody to be told.
+            // This is another address of the new master, which must not replicate from itself.
             other.reconf.finish();
         }
         let busy = |master: &Master| {
@@ -52,7 +55,7 @@ impl Standalone {
             };
             let cut = master.last_promotion.cut();
             let spared = cut.is_some_and(|cut| cut.old.at == id);
-            // Who has not said who it is may be the new master, by another address.
+            // A server whose run ID is unknown may be the new master under another address.
             let told = server.info_at.is_some();
             let open = server.reconf == Reconf::None && !server.is_former() && !spared && told;
             if !open || server.command.up().is_none() || (busy(master) >= most && !timed_out) {

@@ -1,4 +1,8 @@
-//! Orders to servers: how they are sent, past the disk or behind it, and taken back.
+//! Sends role changes to servers, and withdraws those that are no longer wanted.
+//!
+//! A role change may wait for the disk or be delayed in the network. If it arrived after a later failover, it could
+//! demote the new master or create a second one. An outdated one is therefore removed from the outbox, and its
+//! connection is reset if the attempt that sent it has been abandoned.
 
 use std::collections::BTreeSet;
 
@@ -15,7 +19,7 @@ use crate::{
 };
 
 impl Standalone {
-    /// Sends stock's transaction that gives a server another role.
+    /// Sends the transaction that changes a server's role, as Redis Sentinel does.
     pub(crate) fn order(
         &mut self,
         send_order: SendOrder,
@@ -55,14 +59,13 @@ impl Standalone {
         }
     }
 
-    /// An order that still waits for the disk must not leave once it is no longer meant. Says whether one did
-    /// wait.
+    /// Withdraws this server's role changes that still wait for the disk. Returns whether there were any.
     pub(crate) fn withdraw(&mut self, server: &mut Server) -> bool {
         let orders = server.orders();
         self.take_back(server, &orders)
     }
 
-    /// Takes back those of these requests that still wait for the disk. Says whether there were any.
+    /// Withdraws those of `requests` that still wait for the disk. Returns whether there were any.
     pub(super) fn take_back(
         &mut self,
         server: &mut Server,
@@ -76,7 +79,7 @@ impl Standalone {
         !withdrawn.is_empty()
     }
 
-    /// Sees that no order that was given to a server arrives late: its connection goes with what is under way.
+    /// Withdraws a server's role changes, and resets its connection to discard those in flight.
     pub(super) fn withdraw_from(&mut self, master: &mut Master, id: u64) {
         let now = self.now;
         let Some(server) = master.server_of_mut(id) else {
@@ -90,8 +93,7 @@ impl Standalone {
         }
     }
 
-    /// This process did not run for a while: what it decided before and did not get done may no longer be
-    /// right.
+    /// Withdraws all waiting role changes after a stall of this process, because they may be outdated.
     pub(crate) fn withdraw_all(&mut self) {
         if self.outbox.held() == 0 {
             return;
@@ -113,9 +115,11 @@ impl Standalone {
         });
     }
 
-    /// The clients of the master before are cut off once everybody in reach names the new one, and it is told to
-    /// follow that one with the same words. The disk is not waited for, since their writes are refused: if this Duke
-    /// forgets the new master in a crash, all see that the old one is none any more.
+    /// Points the old master at the new one and disconnects its clients, once every reachable sentinel names the new
+    /// master or the wait has timed out.
+    ///
+    /// This does not wait for the disk, because clients cannot write meanwhile. If this Duke forgets the new master in
+    /// a crash, all sentinels still see that the old one is a replica.
     pub(super) fn cut_off(&mut self, master: &mut Master) {
         let Some(cut) = master.last_promotion.cut() else {
             return;

@@ -1,4 +1,7 @@
-//! Who follows whom in an open group: points those at the master that [`repointing`] finds due, as patiently as stock does.
+//! Repoints servers that do not replicate from the master, in standalone mode.
+//!
+//! [`repointing`] selects the servers, with grace periods like Redis Sentinel's. They are shorter while a majority of
+//! the sentinels names the same master. No server is repointed unless that master is healthy.
 
 use std::time::Duration;
 
@@ -12,11 +15,11 @@ use crate::{
     standalone::{Standalone, link::purpose::Purpose, master::Master},
 };
 
-/// How long whoever made the present master may go by that alone.
+/// How long the Duke that promoted the master may act without the other sentinels' agreement.
 const LEADERSHIP: Duration = Duration::from_secs(10);
 
 impl Standalone {
-    /// Points replicas at the master that are masters themselves or follow somebody else.
+    /// Repoints the listed replicas that are masters themselves or replicate from another server.
     pub(crate) fn repoint(&mut self, master: &mut Master) {
         let now = self.now;
         let following = master.master_change.following().is_some();
@@ -31,7 +34,7 @@ impl Standalone {
             master.settings.failover_timeout
         };
         let patience = Patience {
-            // Who was master before the present one, and comes back as such, knows less than a majority does.
+            // A returning former master is demoted at once if a majority names the current one.
             former: if confirmed { Duration::ZERO } else { calm },
             idle: astray,
             master: calm,
@@ -62,12 +65,12 @@ impl Standalone {
         }
     }
 
-    /// Tells a server to follow the master.
+    /// Makes a server replicate from the master, once the current state is durable.
     pub(crate) fn point(&mut self, master: &mut Master, id: u64) {
         self.point_by(SendOrder::Hold, master, id);
     }
 
-    /// The same with this send order.
+    /// Like [`Self::point`], with an explicit send order.
     pub(super) fn point_by(&mut self, send_order: SendOrder, master: &mut Master, id: u64) {
         let by_name = self.settings.sentinel.announce_hostnames;
         let to = &master.server.address;
@@ -75,7 +78,7 @@ impl Standalone {
             .server_of(id)
             .is_none_or(|server| server.address.same(to) || server.is_one_with(&master.server));
         if itself {
-            // Known under two names or addresses until both are looked up: it must never follow itself.
+            // The master may be listed twice until both names are resolved. It must never replicate from itself.
             return;
         }
         let (host, port) = (to.shown(by_name), to.port.to_string());
@@ -96,7 +99,7 @@ impl Standalone {
         self.request_info_anew(master, id);
     }
 
-    /// What all sentinels say of this one's master.
+    /// Which sentinels agree with this Duke about the master.
     pub(super) fn master_agreement<'a>(&'a self, master: &'a Master) -> MasterAgreement<'a, u64> {
         let epoch = Some(master.term.config_epoch);
         let others = master.sentinels.iter().map(|(id, witness)| Belief {

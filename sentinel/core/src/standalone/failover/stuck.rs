@@ -1,5 +1,7 @@
-//! A server in the middle of its own `FAILOVER` that nobody looks after any more: the sentinel that began it died, or
-//! was outvoted. Its clients' writes wait, and it takes no other role.
+//! Aborts a server's own `FAILOVER` command when no sentinel is supervising it any more.
+//!
+//! The sentinel that started it may have died or been outvoted. Until it is aborted, the server blocks client writes
+//! and rejects role changes.
 
 use crate::{
     link::SendOrder,
@@ -7,7 +9,7 @@ use crate::{
 };
 
 impl Standalone {
-    /// Ends it before the server is given a role.
+    /// Aborts a running `FAILOVER`, before the server's role is changed.
     pub(super) fn end_own_failover(&mut self, send_order: SendOrder, master: &mut Master, id: u64) {
         let fails_over = |id| master.server_of(id).is_some_and(|it| it.info.fails_over);
         if fails_over(id) {
@@ -21,7 +23,7 @@ impl Standalone {
         }
     }
 
-    /// Ends it if it takes longer than any sentinel would let it.
+    /// Aborts a `FAILOVER` that has lasted longer than `failover-timeout`.
     pub(crate) fn abort_stuck_failover(&mut self, master: &mut Master, id: u64) {
         let patience =
             Some(master.settings.failover_timeout).filter(|_| !master.master_change.is_on());

@@ -1,4 +1,8 @@
-//! The moment another server is the master: what is kept, what is forgotten, who is told.
+//! Updates this Duke's state when the master changes, whether it promoted the server itself or learned of it from
+//! another sentinel.
+//!
+//! The new master is persisted before `+switch-master` is published, and the old one is listed as a replica. This
+//! module also clears a master's state for `SENTINEL RESET`.
 
 use std::time::Duration;
 
@@ -7,15 +11,15 @@ use crate::{
     standalone::{Standalone, address::Address, master::Master, server::Server},
 };
 
-/// How long a master that was reset is left alone. Sentinel: until its timer's next round.
+/// How long to wait before reconnecting to a master after a reset. Sentinel waits for its next timer tick.
 const LOOK_AWAY: Duration = Duration::from_millis(100);
 
 impl Standalone {
-    /// The server at `to` is the master from now on, or anew, and was made so in this epoch.
+    /// Records the server at `to` as the master of `epoch`. It may be the current master, promoted again.
     pub(crate) fn switch(&mut self, master: &mut Master, to: &Address, epoch: u64, origin: Origin) {
         let unsaved = master.term.change(|term| term.switch(epoch));
         for server in master.servers_mut().filter(|_| origin != Origin::Promoted) {
-            // What was ordered in the name of the old one.
+            // Pending role changes were meant for the old master.
             self.withdraw(server);
         }
         let by = master.servers().find(|server| server.address.same(to));
@@ -28,7 +32,7 @@ impl Standalone {
             self.endpoint(&master.server.address),
             self.endpoint(to)
         );
-        // A master that had become a replica may be master again.
+        // The same server may have been demoted and promoted again.
         let old_id = (!master.server.address.same(to)).then(|| self.exchange(master, to));
         let saved = self.persist(unsaved);
         master.switch(self.now, origin, old_id.is_some(), saved);
@@ -46,18 +50,17 @@ impl Standalone {
         self.run_queue.wake_master(&master.name);
     }
 
-    /// The others have the server at `to` for the master that was made in this epoch, and this Duke goes by them.
+    /// Adopts the master that other sentinels name for `epoch`.
     pub(crate) fn adopt(&mut self, master: &mut Master, to: &Address, epoch: u64) {
         let from = self.endpoint(&master.server.address);
         self.switch(master, to, epoch, Origin::Adopted);
         self.run_reconfig(master, "observer", &from, &self.endpoint(to));
     }
 
-    /// Puts the server at `to` into the master's place, and the master among the replicas; says which server
-    /// that was.
+    /// Makes the server at `to` the master, and lists the old master as a replica. Returns the old master's ID.
     fn exchange(&mut self, master: &mut Master, to: &Address) -> u64 {
         let by_name = self.settings.sentinel.announce_hostnames;
-        // It may stand there twice, as an address and as a name.
+        // It may be listed twice, by IP address and by name.
         let mut known = master.remove_replicas(|it| it.address.same(to)).into_iter();
         let promoted = known.next();
         for double in known {
@@ -69,7 +72,7 @@ impl Standalone {
         master.exchange(self.now, promoted, by_name)
     }
 
-    /// Forgets what was found out about a master, but its settings, epochs and address.
+    /// Forgets everything about a master except its settings, epochs and address.
     pub(crate) fn reset(&mut self, master: &mut Master) {
         for server in master.servers() {
             self.close_links(server);
@@ -86,7 +89,7 @@ impl Standalone {
             by_name,
             false,
         ));
-        // A client that looks right after the reset is to see that everything was forgotten.
+        // A client that checks right after the reset must see that everything was forgotten.
         master.server.command.ended(self.now.after(LOOK_AWAY));
         master.server.pubsub.ended(self.now.after(LOOK_AWAY));
 

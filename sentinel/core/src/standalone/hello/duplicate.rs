@@ -6,7 +6,8 @@ use crate::{standalone::address::Address, time::Time, words::shortened};
 
 /// The time between two warnings about one ID, and within which address changes count as alternating.
 const PERIOD: Duration = Duration::from_mins(1);
-/// How often an ID must return to its previous address. Once can be a hello that a replica passed on late.
+/// How often an ID must return to its previous address before the warning. One return may be a hello that a replica
+/// passed on late.
 const RETURNS: u32 = 3;
 /// How many of its own addresses this Duke remembers.
 const OWN_MAX: usize = 64;
@@ -63,7 +64,7 @@ pub(crate) struct Announced {
 }
 
 impl Announced {
-    /// This Duke sends this hello.
+    /// Records the address in a hello that this Duke sends.
     pub(super) fn record(&mut self, hello: &str) {
         if let Some(address) = self.unknown_sender(hello) {
             self.addresses.push_front(address.to_owned());

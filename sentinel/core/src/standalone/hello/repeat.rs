@@ -1,6 +1,8 @@
-//! Hellos that say what was said before, which nearly all do: known by their bytes, without being read.
+//! A fast path for hellos that repeat the previous one, as nearly all do. They are recognised by comparing bytes,
+//! without being parsed in full.
 //!
-//! An election for one master changes the current epoch in the hellos about all others. That is no news if it is known.
+//! An election for one master changes the current epoch in the hellos about all others. A hello still counts as a
+//! repeat if this Duke already knows that epoch.
 
 use duke_resp::{Bytes, Frame};
 
@@ -10,9 +12,9 @@ use crate::{
 };
 
 impl Standalone {
-    /// Remembers a hello after which everything is as it says.
+    /// Caches a hello that agrees with this Duke's state.
     pub(super) fn note_hello(&self, master: &mut Master, hello: &Hello, text: &[u8]) {
-        // A name may mean another address the next time.
+        // A hostname may resolve differently next time.
         if self.settings.sentinel.resolve_hostnames {
             return;
         }
@@ -26,7 +28,7 @@ impl Standalone {
         witness.cache_hello(text, &peer.address, &master.server.address, epoch);
     }
 
-    /// Takes a hello that says nothing new, or is our own; false if it must be read.
+    /// Handles a hello that is a repeat or our own. Returns false if it must be parsed.
     pub(crate) fn knows_hello(&mut self, text: &[u8]) -> bool {
         let mut fields = text.split(|byte| *byte == b',').skip(2);
         let (Some(id), Some(epoch), Some(name)) = (fields.next(), fields.next(), fields.next())
@@ -60,7 +62,7 @@ impl Standalone {
         let peer = self.peers.get(&witness.peer);
         let (at, epoch) = (&master.server.address, master.term.config_epoch);
         let same = peer.is_some_and(|peer| witness.is_cached(text, &peer.address, at, epoch));
-        // After a longer silence the same hello is news: it may complete a majority.
+        // After a longer silence, the same hello matters again, because it may complete a majority.
         let life = self.periods.publish.saturating_mul(2);
         let recent = self.now.since(witness.last_hello) <= life;
         if same && recent {
@@ -70,7 +72,7 @@ impl Standalone {
     }
 }
 
-/// The hello in a message of a channel, if it is one.
+/// The payload of a Pub/Sub message on the hello channel.
 pub(crate) fn payload(message: &Frame) -> Option<&Bytes> {
     let [kind, channel, payload] = message.as_array()?.first_chunk()?;
     let is = |frame: &Frame, word: &str| frame.as_text().is_some_and(|text| *text == word);

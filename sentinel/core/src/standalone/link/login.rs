@@ -1,5 +1,9 @@
-//! Being let in by servers and other sentinels. Where a login is configured it is the first thing said on a
-//! connection, and nothing else is until it was accepted; who needs none is taken as it is.
+//! Logs in to servers and other sentinels.
+//!
+//! If a password is configured, `AUTH` is the first command on a connection, and monitoring starts only once it is
+//! accepted. A peer that rejects it counts as unreachable, because its address may have been reused. There are two
+//! exceptions: a server process that accepted us before, and a sentinel that has no password when this Duke effectively
+//! has none either. Without a configured password, every peer is accepted.
 
 use std::collections::BTreeMap;
 
@@ -20,7 +24,7 @@ use crate::{
     },
 };
 
-/// The connection of this owner.
+/// The connection that belongs to `owner`.
 pub(super) fn link_of<'a>(
     masters: &'a mut BTreeMap<String, Box<Master>>,
     peers: &'a mut Peers,
@@ -44,7 +48,7 @@ impl Standalone {
         link_of(&mut self.masters, &mut self.peers, owner)
     }
 
-    /// A connection stands.
+    /// Starts the login on a new connection.
     pub(crate) fn link_up(&mut self, id: LinkId) {
         let Some(owner) = self.links.owner(id).cloned() else {
             return;
@@ -62,15 +66,15 @@ impl Standalone {
         self.wake(&owner);
     }
 
-    /// Says something without which nothing that is said on this connection counts.
+    /// Sends a request that is part of the login.
     fn introduce(&mut self, owner: &Owner, purpose: Purpose, words: &[&str]) {
         if let Some(link) = link_of(&mut self.masters, &mut self.peers, owner) {
             self.links.introduce(&mut self.outbox, link, purpose, words);
         }
     }
 
-    /// The words of the login there; none if none is configured. Sentinel: at other sentinels `sentinel-pass` if there
-    /// is one, else the own `requirepass`.
+    /// The `AUTH` command for this peer, or no words if no password is configured. As in Sentinel, other sentinels get
+    /// `sentinel-pass` if that is set, and otherwise this Duke's own `requirepass`.
     fn login(&self, owner: &Owner) -> Vec<String> {
         let (auth, user, password) = match owner {
             Owner::Command(name, _) | Owner::PubSub(name, _) => {
@@ -103,15 +107,15 @@ impl Standalone {
             .collect()
     }
 
-    /// The login was answered.
+    /// Handles the reply to `AUTH`.
     pub(super) fn logged_in(&mut self, owner: &Owner, id: LinkId, reply: &Frame) {
         if *reply == Frame::ok() || (matches!(owner, Owner::Peer(_)) && self.is_as_open(reply)) {
             return self.let_in(owner, id);
         }
         let secret = self.login(owner).pop().unwrap_or_default();
         let refusal = refusal(reply, &[&secret]);
-        // A server may need no login any more, and stock goes on with it then. It counts if it is the process that let
-        // us in before: whoever else is there now has proven nothing.
+        // A server may no longer need a password, and Redis Sentinel then keeps using it. Duke does so only if it is
+        // the process that accepted us before, since any other has proved nothing.
         let known = self.process(owner).is_some();
         match owner {
             Owner::Command(name, _) if known => {
@@ -120,7 +124,7 @@ impl Standalone {
                 let info = info.to_owned();
                 self.introduce(owner, Purpose::Identity(refusal), &[&info]);
             }
-            // Its other connection stands, on which it was asked.
+            // The server was already identified on its command connection.
             Owner::PubSub(name, server) if known && self.is_up(name, *server) => {
                 self.let_in(owner, id);
             }
@@ -130,8 +134,8 @@ impl Standalone {
         }
     }
 
-    /// Whether another sentinel says that it has no password, and this one has none in force either: `requirepass` beside the line
-    /// `user default on nopass` of an earlier rewrite means nothing.
+    /// Whether another sentinel reports that it has no password, and this Duke effectively has none either. A
+    /// `user default on nopass` line from an earlier rewrite overrides `requirepass`.
     fn is_as_open(&self, reply: &Frame) -> bool {
         let is_open = self.users.get("default").is_some_and(|user| user.nopass);
         is_open
@@ -139,7 +143,7 @@ impl Standalone {
             && *reply == Frame::error(NO_PASSWORD)
     }
 
-    /// A server that refused our login said which process it is.
+    /// Handles the `INFO` of a server that rejected our login. It is accepted if its run ID is unchanged.
     pub(super) fn identified(&mut self, owner: &Owner, id: LinkId, refusal: String, reply: &Frame) {
         let said = reply.as_text().map(|text| info::read(text).run_id);
         if said.is_some() && said == self.process(owner) {
@@ -155,7 +159,7 @@ impl Standalone {
         server.is_some_and(|server| server.command.up().is_some())
     }
 
-    /// The run id of the server that let us in last.
+    /// The server's last known run ID.
     fn process(&self, owner: &Owner) -> Option<String> {
         let (Owner::Command(name, id) | Owner::PubSub(name, id)) = owner else {
             return None;
@@ -164,7 +168,7 @@ impl Standalone {
         Some(server.info.run_id.clone()).filter(|run_id| !run_id.is_empty())
     }
 
-    /// Whoever is there does not let us in: nothing counts there, and it is asked again later.
+    /// Records the peer's rejection and closes the connection, which is retried later.
     fn turned_away(&mut self, owner: &Owner, id: LinkId, refusal: String) {
         if let Some(link) = self.link(owner) {
             link.refused(owner, refusal);
@@ -172,7 +176,7 @@ impl Standalone {
         self.disconnect(id);
     }
 
-    /// It is looked after again, and anew when it may be waited for no longer.
+    /// Queues the connection's owner for processing, which also reschedules its timeouts.
     pub(super) fn wake(&mut self, owner: &Owner) {
         match owner {
             Owner::Command(name, _) | Owner::PubSub(name, _) => {
@@ -184,7 +188,7 @@ impl Standalone {
         }
     }
 
-    /// From now on what is said on this connection counts.
+    /// Completes the login, and starts to use the connection.
     fn let_in(&mut self, owner: &Owner, link: LinkId) {
         let now = self.now;
         if let Some(link) = self.link(owner) {
@@ -226,13 +230,13 @@ impl Standalone {
         }
     }
 
-    /// Says something on a link that is only just beginning.
+    /// Sends a setup command whose reply is ignored.
     fn say(&mut self, link: LinkId, words: &[&str]) {
         self.links
             .say(&mut self.outbox, link, SendOrder::Behind, words);
     }
 
-    /// Another sentinel can be talked to: it hears of all masters it watches with us.
+    /// Schedules an immediate hello and opinion request for every master shared with a newly connected sentinel.
     fn hurry_peer(&mut self, number: u64) {
         let now = self.now;
         let peer = self.peers.get(&number);

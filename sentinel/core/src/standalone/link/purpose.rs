@@ -1,46 +1,47 @@
-//! What a request of an open group is for, and whether it has to wait for the disk.
+//! The purpose of each outgoing request in standalone mode. It determines how the reply is handled, and whether the
+//! request waits for the state to be durable.
 
 use crate::{group::master_change::transaction::Courtesy, link::SendOrder};
 
-/// What a request to a server or another sentinel was for.
+/// The purpose of a request to a server or another sentinel.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(crate) enum Purpose {
-    /// AUTH, the first thing said on a connection.
+    /// `AUTH`, the first command on a connection.
     Login,
-    /// Which process refused it, in these words.
+    /// `INFO`, to identify a server that rejected the login with this error.
     Identity(String),
-    /// Its answer tells nothing.
+    /// A command whose reply is ignored.
     #[default]
     Nothing,
     Ping,
     Info,
     /// A hello.
     Hello,
-    /// Part of an order, whose answer tells nothing; or its EXEC.
+    /// A command in a role change, including its `EXEC` unless that is a [`Self::Role`].
     Order,
-    /// What goes with an order, and need not be done.
+    /// An optional command in a role change.
     Courtesy(Courtesy),
-    /// That the master holds its clients' writes, for a switchover in this epoch.
+    /// `CLIENT PAUSE`, for a switchover in this epoch.
     Hold(u64),
-    /// That it holds them no longer.
+    /// `CLIENT UNPAUSE`.
     Release,
-    /// The EXEC that gives a server another role, by whoever leads in this epoch.
+    /// The `EXEC` of a role change by the leader of this epoch.
     Role(u64),
-    /// Whether the peer finds this master down, and its vote, asked for in this epoch or not at all.
+    /// Whether the peer considers this master down. With an epoch, also a request for its vote.
     Opinion(String, Option<u64>),
     /// Whether the peer lets this Duke request votes.
     Permission,
 }
 
 impl Purpose {
-    /// When a request of this purpose may leave.
+    /// When a request with this purpose may be sent.
     pub(super) fn send_order(&self) -> SendOrder {
         match self {
-            // A hello may tell of a master the disk does not know of yet.
+            // A hello may name a master that is not on disk yet.
             Self::Hello => SendOrder::Apart,
             Self::Nothing | Self::Order | Self::Courtesy(_) => SendOrder::Hold,
-            // What a server says of itself must be asked behind the orders that change it. A pause ends by
-            // itself, and is the shorter the longer it waits.
+            // `INFO` must follow the role changes before it. A pause expires by itself, and any wait for the disk would
+            // use up part of it.
             Self::Info | Self::Role(_) | Self::Hold(_) | Self::Release => SendOrder::Behind,
             Self::Identity(_) | Self::Login | Self::Opinion(..) | Self::Permission | Self::Ping => {
                 SendOrder::Ahead
@@ -48,7 +49,7 @@ impl Purpose {
         }
     }
 
-    /// Whether it is about who we are: the answer counts before we were let in.
+    /// Whether the request is part of the login, so that its reply counts before that is complete.
     pub(super) fn introduces(&self) -> bool {
         matches!(self, Self::Identity(_) | Self::Login)
     }

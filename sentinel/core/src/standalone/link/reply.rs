@@ -1,4 +1,5 @@
-//! What comes in on connections: answers to what was asked, and what is said on channels.
+//! Dispatches what arrives on outgoing connections: replies by the purpose of their request, and hellos from
+//! subscriptions.
 
 use duke_resp::{Bytes, Frame};
 
@@ -27,8 +28,8 @@ impl Standalone {
         }
     }
 
-    /// Takes a PONG after which nothing is to be done: all is well with whoever gave it, and was. Nearly all answers
-    /// are of this kind, and a master is not looked after for each of them. False if it is not.
+    /// The fast path for a PONG from a peer that was already healthy. Nearly all replies are of this kind, and need no
+    /// processing of the master. Returns false for any other reply.
     fn ponged_quietly(&mut self, link: LinkId, reply: &Frame) -> bool {
         let now = self.now;
         let link = match self.links.owner(link) {
@@ -89,7 +90,7 @@ impl Standalone {
         peer.link.ponged(now, reply);
         check_denial(&mut peer.link, &peer.id, reply);
         self.run_queue.wake_peer(number);
-        // Who was silent for long may have been found down.
+        // After a long silence the sentinel may have been marked down.
         if was_silent.is_some_and(|since| now.since(since) > peer.patience) {
             for name in &peer.masters {
                 self.run_queue.wake_master(name);
@@ -137,7 +138,8 @@ impl Standalone {
     }
 }
 
-/// Whoever answers that we may not even ask needs a login, or another one than it was given.
+/// Records a `NOAUTH` or `NOPERM` reply as a rejection, because our credentials are missing or insufficient. Any other
+/// reply clears it.
 fn check_denial(link: &mut Link<Purpose>, name: &str, reply: &Frame) {
     let denies = |text: &Bytes| text.starts_with(b"NOAUTH") || text.starts_with(b"NOPERM");
     if reply.as_error().is_some_and(denies) {

@@ -1,4 +1,5 @@
-//! What is said on connections, and how it gets past the disk.
+//! Sends commands to servers and other sentinels. It applies `rename-command` for servers, and orders each request
+//! relative to pending disk writes.
 
 use crate::{
     link::SendOrder,
@@ -6,13 +7,13 @@ use crate::{
 };
 
 impl Standalone {
-    /// Sends a command to a server, by the name it has there, if its connection stands.
+    /// Sends a command to a server under its configured name, if the server is connected.
     pub(crate) fn ask(&mut self, master: &mut Master, id: u64, purpose: Purpose, words: &[&str]) {
         let send_order = purpose.send_order();
         self.ask_by(send_order, master, id, purpose, words);
     }
 
-    /// The same with another send order than that of its purpose.
+    /// Like [`Self::ask`], with an explicit send order.
     pub(crate) fn ask_by(
         &mut self,
         send_order: SendOrder,
@@ -30,7 +31,7 @@ impl Standalone {
         }
     }
 
-    /// Sends a command to another sentinel, if its connection stands.
+    /// Sends a command to another sentinel, if that is connected.
     pub(crate) fn ask_peer(&mut self, number: u64, purpose: Purpose, words: &[&str]) {
         if let Some(peer) = self.peers.get_mut(number) {
             let send_order = purpose.send_order();

@@ -1,15 +1,17 @@
-//! Whether the server a master's name stands for ever was the master: an address may be mistyped, or older than the
-//! last failover.
+//! Detects that the configured master is really a replica, because its address was mistyped or predates the last
+//! failover.
 //!
-//! A master that became a replica is lost, and somebody is promoted. A replica that somebody took for the master is
-//! not: its own master does well, and whoever is promoted takes half of the group away from it.
+//! A master that becomes a replica has failed, and needs a failover. A replica that was configured by mistake does not.
+//! Its own master is healthy, and promoting another server would split the group.
 
 use super::Master;
 use crate::info::Role;
 
 impl Master {
-    /// Whom the server follows that this name stands for, if that one is meant: nobody in the group saw the first
-    /// as a master, or not this process at least, and it is in touch with the other.
+    /// The address of the real master, if the configured one appears to be its replica by mistake.
+    ///
+    /// This Duke must never have seen the configured server as a master. If the group is known to have had a master,
+    /// the server must also be connected to one that is not known to be a replica.
     pub(crate) fn meant_instead(&self) -> Option<(&str, u16)> {
         let own = &self.server;
         let Role::Replica { host, port, .. } = &own.info.role else {
@@ -18,11 +20,11 @@ impl Master {
         if own.last_master.is_some() || own.info.role.is_blank() {
             return None;
         }
-        // A replica that others follow is no master either.
+        // The server that it replicates from may itself be a replica.
         let mut others = self.replicas.values();
         let other = others.find(|server| server.address.is(host, *port) || server.leads(own));
         let leads = other.is_none_or(|server| !server.reports_slave);
-        // What it said before it was made master tells nothing of what it is now.
+        // An `INFO` from before its promotion does not show its current role.
         let is_new = self
             .last_promotion
             .switched()

@@ -1,19 +1,19 @@
-//! One process is one server, however many addresses lead to it.
+//! Merges the entries of a server that is reachable under several addresses.
 //!
-//! Whoever has a virtual address and its own, or a service's and a pod's, says the same run id at both. It is kept
-//! under one of them. Nobody is told to follow itself.
+//! A server may have a virtual IP address and its own, or a Service's and a pod's. It reports the same run ID at both.
+//! Keeping one entry ensures that it is never told to replicate from itself.
 
 use super::Master;
 use crate::standalone::{Standalone, server::Server};
 
 impl Standalone {
-    /// Keeps the server that just said who it is under one address: the master's, or else the one by which the
-    /// master knows it, or the first.
+    /// Merges all entries with the run ID of server `id`. The one that stays is the master's, or else the one that the
+    /// master lists, or else the oldest.
     pub(crate) fn merge_aliases(&mut self, master: &mut Master, id: u64) {
         let Some(server) = master.server_of(id) else {
             return;
         };
-        // While somebody is promoted everybody keeps the number it has.
+        // A master change refers to servers by ID, so no entry may be removed during one.
         if master.master_change.is_on() {
             return;
         }

@@ -1,29 +1,26 @@
-//! What a Duke of open groups holds true of one master, for whoever watches it: the simulator's
-//! invariants. Read only.
+//! A read-only snapshot of a standalone Duke's state for one master, against which the simulator checks its invariants.
 
 use crate::{group::master_change::Cause, managed::view::View, standalone::Standalone};
 
-/// A Duke's beliefs and intentions about one master at one moment; what it remembers may not be
-/// durable yet.
+/// A snapshot of a Duke's state for one master. It may include changes that are not durable yet.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct StandaloneView<'a> {
-    /// What every Duke believes of a group. An open one always has memory, its file; and its group is
-    /// never seeded.
+    /// The part shared with managed mode. A standalone Duke always has election state, and its generation is always 0.
     pub belief: View<'a>,
-    /// How many sentinels it knows, itself included.
+    /// The number of known sentinels, including this Duke.
     pub sentinels: usize,
-    /// How many replicas it knows.
+    /// The number of known replicas.
     pub replicas: usize,
-    /// How many votes it needs to lead.
+    /// The number of votes needed to lead.
     pub majority: usize,
-    /// It replaces the master, or wants to, or sees to it that all follow the new one.
+    /// This Duke is a candidate or leader, or is repointing replicas after its promotion of a server.
     pub replaces: bool,
-    /// It leads because it was told to, without votes.
+    /// This Duke leads on request, without an election.
     pub ordered: bool,
 }
 
 impl Standalone {
-    /// What this Duke holds true of the master of this name now.
+    /// The current state of the master with this name.
     pub(crate) fn view(&self, name: &str) -> Option<StandaloneView<'_>> {
         let master = self.masters.get(name)?;
         let leads = master.master_change.leads();

@@ -34,7 +34,7 @@ impl Standalone {
         }
     }
 
-    /// A sentinel answered `is-master-down-by-addr`.
+    /// Records whether a sentinel's reply to `is-master-down-by-addr` denies the permission.
     pub(in crate::standalone) fn note_permission(&mut self, number: u64, reply: &Frame) {
         let denies = reply.as_error().is_some_and(|it| it.starts_with(b"NOPERM"));
         if let Some(peer) = self.peers.get_mut(number)

@@ -1,4 +1,5 @@
-//! The last order to one server, and which of the optional commands that go with an order it refuses.
+//! Remembers the last role change sent to a server, and which of its optional commands the server rejects, so that an
+//! aborted transaction can be retried without them.
 
 use std::collections::BTreeSet;
 
@@ -7,7 +8,7 @@ use crate::{
     link::SendOrder,
 };
 
-/// An order as it was given.
+/// A role change as it was sent.
 #[derive(Clone, Debug)]
 pub(crate) struct Given {
     pub(crate) send_order: SendOrder,
@@ -15,25 +16,25 @@ pub(crate) struct Given {
     pub(crate) besides: Besides,
 }
 
-/// What is kept of the orders to one server.
+/// The record of role changes for one server.
 #[derive(Debug, Default)]
 pub(crate) struct OrderLog {
     last: Option<Given>,
-    /// The last order was refused for something that the next one will avoid.
+    /// The last role change was rejected for a reason that a retry will avoid.
     was_refused: bool,
-    /// The optional commands that it ever refused.
+    /// The optional commands that the server has ever rejected.
     refused: BTreeSet<Courtesy>,
-    /// It has refused an order for want of memory.
+    /// The server has rejected a role change for lack of memory.
     was_full: bool,
 }
 
 impl OrderLog {
-    /// An order was sent.
+    /// Records a role change that was sent.
     pub(crate) fn record(&mut self, given: Given) {
         (self.last, self.was_refused) = (Some(given), false);
     }
 
-    /// The server refused an optional command. Returns whether that is the first time.
+    /// Records that the server rejected an optional command. Returns whether this is the first time.
     pub(crate) fn refuse(&mut self, what: Courtesy) -> bool {
         if let Some(given) = &mut self.last {
             given.besides = given.besides.without(what);
@@ -42,18 +43,19 @@ impl OrderLog {
         self.refused.insert(what)
     }
 
-    /// The server refused a part of an order for want of memory. Only the first time is a reason to give it again at once.
+    /// Records that the server rejected part of a role change for lack of memory. Only the first time justifies an
+    /// immediate retry.
     pub(crate) fn found_full(&mut self) {
         self.was_refused |= !self.was_full;
         self.was_full = true;
     }
 
-    /// Whether the server ever was too full for an order.
+    /// Whether the server has ever rejected a role change for lack of memory.
     pub(crate) fn was_full(&self) -> bool {
         self.was_full
     }
 
-    /// The last order was aborted. Returns it without what was refused, if that was the reason.
+    /// Takes the aborted role change without its rejected commands, if a retry could succeed.
     pub(crate) fn take_retry(&mut self) -> Option<Given> {
         self.last.take().filter(|_| self.was_refused)
     }

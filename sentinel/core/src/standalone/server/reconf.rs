@@ -1,35 +1,37 @@
-//! How far a replica is in following the new master after a failover.
+//! Tracks a replica's progress in switching to the new master after a failover, for the `+slave-reconf-*` events and
+//! for `parallel-syncs`.
 
 use crate::time::Time;
 
-/// How far a replica is in following the new master.
+/// A replica's progress in switching to the new master.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Reconf {
     None,
-    /// It was told then.
+    /// `SLAVEOF` was sent at this time.
     Sent(Time),
-    /// It follows, but has not all data yet.
+    /// It names the new master, but its link is not up yet.
     Following,
     Done,
 }
 
 impl Reconf {
-    /// It is told now to follow the new master.
+    /// Records that `SLAVEOF` is sent now.
     pub(crate) fn begin(&mut self, now: Time) {
         *self = Self::Sent(now);
     }
 
-    /// It is not waited for any more.
+    /// Stops waiting for the replica.
     pub(crate) fn finish(&mut self) {
         *self = Self::Done;
     }
 
-    /// The failover is over.
+    /// Clears the progress.
     pub(crate) fn reset(&mut self) {
         *self = Self::None;
     }
 
-    /// The replica said whether it `follows` the new master, and is `in_touch`. Returns the events for the steps it made.
+    /// Updates the progress from whether the replica `follows` the new master and its link is up (`in_touch`). Returns
+    /// the events to publish.
     pub(crate) fn advance(&mut self, follows: bool, in_touch: bool) -> Vec<&'static str> {
         let mut events = Vec::new();
         if follows && matches!(self, Self::Sent(_)) {

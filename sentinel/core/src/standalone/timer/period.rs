@@ -1,4 +1,5 @@
-//! How often, and how long, a Duke of open groups does what it does.
+//! The periods and timeouts of standalone mode. They have Redis Sentinel's names and defaults, and `SENTINEL DEBUG` can
+//! change them.
 
 use std::time::Duration;
 
@@ -21,7 +22,7 @@ pub(crate) struct Periods {
 }
 
 impl Periods {
-    /// All constants by their names, in the order in which they are told.
+    /// All constants with their names, in the order in which `SENTINEL DEBUG` lists them.
     pub(crate) fn all(&mut self) -> [(&'static str, &mut Duration); 13] {
         [
             ("INFO-PERIOD", &mut self.info),

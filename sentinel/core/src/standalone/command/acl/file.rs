@@ -1,5 +1,6 @@
-//! `ACL LOAD` and `ACL SAVE`: users in a file of their own. The file is read and written beside the
-//! loop; whoever asked is answered then, and nobody else waits.
+//! `ACL LOAD` and `ACL SAVE`, which read and write the `aclfile`.
+//!
+//! The file I/O runs in the background, and only the requesting client waits for it. An invalid file changes no user.
 
 use duke_resp::Frame;
 
@@ -37,7 +38,7 @@ impl Standalone {
         Reply::Later(Awaited::UsersWritten)
     }
 
-    /// The file of users was read, for a client or because this process was told to read its files again.
+    /// Handles the contents of the ACL file, which was read for `ACL LOAD` or after `SIGHUP`.
     pub(crate) fn users_read(&mut self, path: &str, text: Result<String, String>) {
         let client = self.sessions.next_waiter(|it| it == Awaited::UsersRead);
         let reply = match text {
@@ -55,7 +56,7 @@ impl Standalone {
         }
     }
 
-    /// The file of users was written, or why it was not.
+    /// Handles the result of writing the ACL file.
     pub(crate) fn users_written(&mut self, error: Option<String>) {
         let Some(client) = self.sessions.next_waiter(|it| it == Awaited::UsersWritten) else {
             return;
@@ -70,7 +71,7 @@ impl Standalone {
         self.answer_later(client, reply);
     }
 
-    /// Takes all users of the text, or none.
+    /// Replaces the users with those in `text`, or changes nothing if it has an error.
     fn take_users(&mut self, client: Option<ClientId>, path: &str, text: &str) -> Frame {
         let server = ServerConf {
             requirepass: self.settings.server.requirepass.clone(),
