@@ -1,6 +1,7 @@
-//! Redis's access control lists: the commands a sentinel has, and the rules that say which of them a user may run.
+//! Redis access control lists: the commands that a sentinel has, and the rules that permit a user to run them.
 //!
-//! Knows no configuration and no client: the parser of sentinel.conf checks `user` lines by it, and open groups enforce them.
+//! This module knows neither the configuration nor the clients. The `sentinel.conf` parser uses it to validate `user`
+//! lines, and standalone mode uses it to enforce them.
 
 pub(crate) mod catalogue;
 mod selector;

@@ -1,4 +1,6 @@
-//! What the engine and its driver say to each other: inputs, outputs, and the words they are made of.
+//! The interface between the engine and its driver: inputs, outputs, and the types that they contain.
+//!
+//! All of them are plain data, so the real process and the simulator can run the same engine.
 
 pub(crate) mod id;
 pub(crate) mod input;

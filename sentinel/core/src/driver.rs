@@ -1,21 +1,22 @@
-//! The driver of an [`Engine`], without any I/O: everything between it and sockets, disk and clock that is a
-//! decision.
+//! The layer between an [`Engine`] and the sockets, disk and clock. Like the engine, it does no I/O.
 //!
-//! Decides who gets a place and who may be answered without the engine, how requests are batched, when a client
-//! that does not read is dropped, how much may wait for the disk and which state is written next, what belongs to
-//! which request, and that time never runs backwards. Whoever has sockets and a clock carries out its
-//! [`Action`]s; the simulator has none, and runs the same driver.
+//! The driver admits clients, batches their requests, and answers master lookups from a cache. It matches replies to
+//! requests on outgoing connections, writes one state at a time, and keeps time from running backwards. It also bounds
+//! the memory that slow clients or a hung disk can take up.
+//!
+//! The caller carries out the driver's [`Action`]s. The simulator runs the same driver, so it tests these decisions
+//! too.
 //!
 //! # How to run it
 //!
-//! 1. Say what happened with [`Driver::handle`], and call [`Driver::tick`] at [`Driver::deadline`], behind what has come by then:
-//!    an answer that is still unread counts as silence.
-//! 2. Then, until [`Driver::step`] says that the engine has heard everything: carry out what [`Driver::poll`]
-//!    gives, in order, until it gives nothing.
-//! 3. Bytes of clients go through [`Driver::receive`], whenever they come; what that leaves to the engine is an
-//!    event to be handled in its turn, and not before [`Driver::takes_requests`].
-//! 4. What clients are sent is written by [`Driver::transmit`] and, where a socket does not take it at once, by
-//!    whoever serves the connection, as [`Driver::work`] says.
+//! 1. Report events with [`Driver::handle`]. Call [`Driver::tick`] at [`Driver::deadline`], after handling what has
+//!    arrived by then, because an unread reply counts as silence.
+//! 2. Then carry out all actions from [`Driver::poll`] in order, and call [`Driver::step`]. Repeat until that returns
+//!    false.
+//! 3. Pass bytes from clients to [`Driver::receive`] as they arrive. Queue any event that it returns, and handle that
+//!    only while [`Driver::takes_requests`] is true.
+//! 4. Write to clients with [`Driver::transmit`]. If a socket does not accept everything at once, the connection's own
+//!    task writes the rest, as [`Driver::work`] directs.
 
 mod admission;
 mod boundary;
@@ -55,21 +56,21 @@ use crate::{
     time::{Time, earliest},
 };
 
-/// Subscribers that hear of an event at once.
+/// How many subscribers are sent an event before the first flush.
 const SOON: usize = 64;
 
-/// How much others may take from a Duke.
+/// Limits on the resources that clients can use.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
-    /// Clients served at a time, whoever they are.
+    /// The maximum number of ordinary clients.
     pub clients_max: usize,
-    /// Further ones that have to log in first, as another Duke, an agent or the operator.
+    /// Additional connections, which must first authenticate as another Duke, an agent or the operator.
     pub reserved: usize,
-    /// Bytes that may pile up for one client before it is dropped. Stock allows subscribers 8 MiB for a
-    /// minute; our events are a hundred bytes each, and a client ten thousand events behind is lost.
+    /// The unsent bytes at which a client is disconnected. Redis Sentinel allows subscribers 8 MiB for a minute. Our
+    /// events are about a hundred bytes each, and a client that is ten thousand events behind will not catch up.
     pub buffer_bytes_max: usize,
-    /// Outputs that may wait for a state to become durable. Beyond it clients wait in their sockets, so a
-    /// disk that hangs cannot make answers pile up without bound; after a second those who are owed one are cut off.
+    /// How many outputs may wait for the state to become durable. At this limit no more requests are read, so a hung
+    /// disk cannot make replies pile up. After a second, the clients that wait for a reply are disconnected.
     pub held_max: usize,
 }
 
@@ -84,26 +85,26 @@ impl Default for Limits {
     }
 }
 
-/// An engine and everything around it that decides.
+/// An engine with its connection handling and buffering.
 #[derive(Debug)]
 pub struct Driver {
     engine: Engine,
     limits: Limits,
     now: Time,
-    /// When the engine was last told that time passed.
+    /// The time of the engine's last tick.
     ticked: Option<Time>,
-    /// What the engine is still to hear, one after the other.
+    /// Inputs queued for the engine.
     inputs: VecDeque<Input>,
-    /// What is to be done before anything else the engine wants.
+    /// Actions to return before the engine's next output.
     actions: VecDeque<Action>,
-    /// An event of which not all subscribers have heard.
+    /// An event that has not been sent to all its subscribers yet.
     publication: Option<Publication>,
     clients: Clients,
     links: Links,
     jam: Jam,
-    /// The state being written.
+    /// The sequence number of the state that is being written.
     saving: Option<u64>,
-    /// The newest one behind it.
+    /// The newest state that waits to be written.
     unsaved: Option<(u64, String)>,
     broken: Broken<DriverMutant>,
 }
@@ -129,13 +130,13 @@ impl Driver {
         }
     }
 
-    /// Breaks a rule from now on.
+    /// Enables a deliberate fault, for the simulator.
     #[cfg(feature = "mutation")]
     pub fn mutate(&mut self, mutant: DriverMutant) {
         self.broken.set(mutant);
     }
 
-    /// Takes one thing that happened.
+    /// Handles one event.
     pub fn handle(&mut self, now: Time, event: Event) {
         self.pass(now);
         match event {
@@ -179,7 +180,7 @@ impl Driver {
                     .extend(inputs.map(|words| Input::Client(client, ClientInput::Asked(words))));
             }
             Event::Saved(sequence) => {
-                // One that failed may have been tried again while the newer one was on its way.
+                // The retry of a failed write may succeed after a newer write has been started.
                 self.saving = self.saving.filter(|saving| *saving != sequence);
                 self.inputs
                     .push_back(Input::Disk(DiskInput::Persisted(sequence)));
@@ -196,7 +197,7 @@ impl Driver {
         }
     }
 
-    /// Lets time pass.
+    /// Advances time and runs the timers that are due.
     pub fn tick(&mut self, now: Time) {
         self.pass(now);
         self.ticked = Some(self.now);
@@ -204,7 +205,7 @@ impl Driver {
         self.clear_jam();
     }
 
-    /// When [`Driver::tick`] is due; never twice within a millisecond, the engine's unit.
+    /// When to call [`Driver::tick`]. Never twice within a millisecond, which is the engine's resolution.
     #[must_use]
     pub fn deadline(&self) -> Option<Time> {
         let deadline = earliest([self.engine.deadline(), self.jam.deadline()])?;
@@ -215,22 +216,23 @@ impl Driver {
         )
     }
 
-    /// Time goes on. Between two events others may have looked at the clock, and whoever was answered without the
-    /// engine was answered at some time, too.
+    /// Advances the clock, but never backwards. Callers read the time at different moments, so `now` may be older than
+    /// the last value.
     fn pass(&mut self, now: Time) {
         self.now = self.now.max(now);
     }
 
-    /// Whether requests are taken now. Else they are to wait in their sockets.
+    /// Whether client requests are accepted now. If not, the caller must leave them unread.
     #[must_use]
     pub fn takes_requests(&self) -> bool {
         self.engine.held() < self.limits.held_max
     }
 
-    /// Gives the engine the next thing it is to hear; false if there is none. One thing, then everything the engine
-    /// wants: between two requests of a batch others may have been dropped, which comes in its turn.
+    /// Passes the next queued input to the engine. Returns false if there is none.
+    ///
+    /// Drain [`Driver::poll`] after each step. Its outputs may disconnect a client whose requests are still queued.
     pub fn step(&mut self) -> bool {
-        // It hears what clients were answered without it before it hears anything else of them.
+        // The engine must learn of cached replies before any later input from the same clients.
         if !self.inputs.is_empty()
             && let Some(served) = self.clients.next_served()
         {
@@ -260,7 +262,7 @@ impl Driver {
         false
     }
 
-    /// The next thing to do.
+    /// The next action to carry out.
     pub fn poll(&mut self) -> Option<Action> {
         loop {
             if let Some(action) = self.actions.pop_front() {
@@ -274,7 +276,7 @@ impl Driver {
         }
     }
 
-    /// Does what can be done here, and passes on what takes sockets or files.
+    /// Handles an output here if possible, and turns it into an action if it needs I/O.
     fn carry_out(&mut self, output: Output) {
         match output {
             Output::Answer { client, reply } => {
@@ -320,7 +322,7 @@ impl Driver {
         self.actions.push_back(action);
     }
 
-    /// Has the newest state written if none is being written: a newer one replaces one that waits.
+    /// Starts to write the newest state, unless a write is in progress.
     fn save(&mut self) {
         if self.saving.is_some() {
             return;
@@ -351,7 +353,7 @@ impl Driver {
         }
     }
 
-    /// Leaves a peer that does not keep to the protocol.
+    /// Disconnects a peer that violates the protocol or leaves too many requests unanswered.
     fn give_up(&mut self, link: LinkId, error: LinkError) {
         tracing::debug!(?link, ?error, "gave up a link");
         self.links.close(link);
@@ -362,8 +364,7 @@ impl Driver {
 
     // --- clients ---
 
-    /// Gives somebody who connected a place; none if all are taken, which is to be told with
-    /// [`Driver::refusal`].
+    /// Admits a new connection. Returns `None` if there is no room, in which case the caller sends [`Driver::refusal`].
     pub fn admit(&mut self, address: SocketAddr) -> Option<ClientId> {
         let (client, evicted) = self.clients.admit(address)?;
         if let Some(evicted) = evicted {
@@ -373,7 +374,7 @@ impl Driver {
         Some(client)
     }
 
-    /// What somebody is told for whom there is no place.
+    /// The error to send to a connection that was not admitted.
     #[must_use]
     pub fn refusal() -> BytesMut {
         let mut buffer = BytesMut::new();
@@ -381,12 +382,12 @@ impl Driver {
         buffer
     }
 
-    /// A client's connection is closed: somebody else may have its place.
+    /// Frees a client's slot after its connection has been closed.
     pub fn release(&mut self, client: ClientId) {
         self.inputs.extend(self.clients.remove(client));
     }
 
-    /// Takes a client's requests off the front of `buffer`. Those that need no engine are answered.
+    /// Consumes requests from the front of `buffer`, and answers those that the cache covers.
     pub fn receive(&mut self, now: Time, client: ClientId, buffer: &mut BytesMut) -> Received {
         let received = self.clients.receive(now, client, buffer);
         if self.shed(client) == Some(client) {
@@ -396,19 +397,20 @@ impl Driver {
         received
     }
 
-    /// Where a client's next event is to wait.
+    /// The queue for this client's next event.
     #[must_use]
     pub fn lane(&self, client: ClientId) -> Lane {
         self.clients.lane(client)
     }
 
-    /// Whether somebody's socket is to have a turn.
+    /// Whether [`Driver::transmit`] has a client to serve.
     #[must_use]
     pub fn is_any_ready(&self) -> bool {
         self.clients.is_any_ready()
     }
 
-    /// Gives the next client's socket its turn: `write` says how many of the bytes it took. None if nobody waits.
+    /// Offers the next client's pending output to `write`, which returns how many bytes the socket accepted. Returns
+    /// `None` if no client is waiting.
     pub fn transmit(
         &mut self,
         write: impl FnOnce(ClientId, &[u8]) -> usize,
@@ -416,15 +418,14 @@ impl Driver {
         self.clients.transmit(write)
     }
 
-    /// What whoever serves a client's connection is to do now; what it was given last counts as written.
+    /// The next job for a connection's own task. The bytes from its previous job count as written.
     pub fn work(&mut self, client: ClientId) -> Work {
-        // What it is given now is not held against it: its socket may take that at once.
+        // Check the limit first. The socket may accept the next bytes at once, so they must not count yet.
         self.shed(client);
         self.clients.work(client)
     }
 
-    /// Has every connection closed once what was said on it is written: nobody is answered any more, and all are to
-    /// learn it at once and ask another Duke.
+    /// Closes every client connection after its pending output, so that clients turn to another Duke at once.
     pub fn shut_down(&mut self) {
         self.clients.close_all();
     }
@@ -438,14 +439,15 @@ impl Driver {
         self.close(client, End::Flushed);
     }
 
-    /// Somebody in a reserved place wants something before it logged in.
+    /// Rejects a client in a reserved slot that sent a command before authenticating.
     fn refuse(&mut self, client: ClientId) {
         let answered = self.clients.answer(client, &Frame::error(FULL));
         self.check(client, answered);
         self.close(client, End::Flushed);
     }
 
-    /// Says an event to its subscribers. Of many the first ones need not wait until the others were thought of.
+    /// Queues an event for up to `most` subscribers. If more remain, a flush follows, so that the first need not wait
+    /// for the rest.
     fn publish(&mut self, mut publication: Publication, most: usize) {
         for _ in 0..most {
             let Some(client) = publication.next_client() else {
@@ -469,7 +471,7 @@ impl Driver {
         self.shed(client);
     }
 
-    /// Cuts a client off if all together hold too much, and says which.
+    /// Disconnects one client if all clients together use too much memory, and returns it.
     fn shed(&mut self, active: ClientId) -> Option<ClientId> {
         let client = self.clients.greediest(active)?;
         tracing::debug!(?client, "dropped a client that uses too much buffer memory");
@@ -477,14 +479,14 @@ impl Driver {
         Some(client)
     }
 
-    /// Has a client's connection closed, of which the engine hears in its turn.
+    /// Closes a client's connection, and queues the input that informs the engine.
     fn close(&mut self, client: ClientId, end: End) {
         self.inputs.extend(self.clients.close(client, end));
     }
 
-    // --- for whoever looks on ---
+    // --- inspection ---
 
-    /// The engine, to look at.
+    /// Read-only access to the engine.
     #[must_use]
     pub fn engine(&self) -> &Engine {
         &self.engine

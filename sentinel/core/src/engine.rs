@@ -1,7 +1,8 @@
-//! The engine as its driver sees it: one Duke, whose group is either closed or open.
+//! [`Engine`], the single interface through which a driver runs a Duke in either mode.
 //!
-//! Decides only which set of rules it goes by. The two share connections, replies and the outbox,
-//! but hardly a decision: a closed group is told its members and servers, an open one finds them.
+//! In managed mode an operator supplies the Dukes and servers of one group. In standalone mode the Duke discovers them
+//! for any number of masters, like Redis Sentinel. This module only forwards each call to the mode that was selected at
+//! startup.
 
 use std::collections::BTreeSet;
 
@@ -17,7 +18,7 @@ use crate::{
     time::Time,
 };
 
-/// One Duke.
+/// The state machine of one Duke.
 #[derive(Debug)]
 pub struct Engine(Rules);
 
@@ -28,8 +29,7 @@ enum Rules {
 }
 
 impl Engine {
-    /// A Duke of a closed group that starts at `now`, with what it kept of an earlier life, if
-    /// anything.
+    /// Creates a Duke in managed mode. `kept` is the state that it persisted before a restart, if any.
     #[must_use]
     pub fn new(
         settings: Settings,
@@ -42,8 +42,8 @@ impl Engine {
         Self(Rules::Managed(Box::new(managed)))
     }
 
-    /// A Duke that watches whatever its sentinel.conf names, as stock Sentinel does. The conf is its
-    /// memory, too: every [`Output::Persist`] holds the whole file as it is to be.
+    /// Creates a Duke in standalone mode, which monitors the masters in its `sentinel.conf` like Redis Sentinel. That
+    /// file also stores its state, so every [`Output::Persist`] holds the whole new file.
     #[must_use]
     pub fn standalone(conf: Conf, seed: u64, now: Time) -> Self {
         Self(Rules::Standalone(Box::new(Standalone::new(
@@ -51,7 +51,7 @@ impl Engine {
         ))))
     }
 
-    /// What a Duke of a closed group holds true now; an open one has as many beliefs as masters.
+    /// The current state in managed mode. `None` in standalone mode, which has [one view per master](Self::view_of).
     #[must_use]
     pub fn view(&self) -> Option<View<'_>> {
         match &self.0 {
@@ -60,8 +60,7 @@ impl Engine {
         }
     }
 
-    /// What a Duke of open groups holds true now of the master of this name, if it watches one; none for a
-    /// closed one.
+    /// The current state of a monitored master in standalone mode. `None` for an unknown name, and in managed mode.
     #[must_use]
     pub fn view_of(&self, master: &str) -> Option<StandaloneView<'_>> {
         match &self.0 {
@@ -70,7 +69,7 @@ impl Engine {
         }
     }
 
-    /// What a Duke of a closed group tells monitoring, in Prometheus' text format.
+    /// The metrics in Prometheus text format. `None` in standalone mode.
     #[must_use]
     pub fn metrics(&self) -> Option<String> {
         match &self.0 {
@@ -79,7 +78,7 @@ impl Engine {
         }
     }
 
-    /// Breaks a rule from now on.
+    /// Enables a deliberate fault, for the simulator.
     #[cfg(feature = "mutation")]
     pub fn mutate(&mut self, mutant: crate::Mutant) {
         match &mut self.0 {
@@ -88,8 +87,8 @@ impl Engine {
         }
     }
 
-    /// How many outputs wait for a state to become durable. A driver that takes no more requests beyond a
-    /// bound of its own keeps a disk that hangs from filling the memory.
+    /// How many outputs wait for the state to become durable. The driver stops accepting requests at a limit, so that a
+    /// hung disk cannot exhaust memory.
     #[must_use]
     pub fn held(&self) -> usize {
         self.outbox().held()
@@ -113,7 +112,7 @@ impl Engine {
         }
     }
 
-    /// Drops all that waits for the disk to be said to these clients, who are about to be cut off.
+    /// Drops the outputs that wait for the disk on behalf of these clients, which are about to be disconnected.
     pub(crate) fn forget_clients(&mut self, clients: &BTreeSet<ClientId>) {
         match &mut self.0 {
             Rules::Managed(managed) => managed.forget_clients(clients),
@@ -121,7 +120,7 @@ impl Engine {
         }
     }
 
-    /// Whether a client proved that it is one of a closed group: another Duke, an agent or the operator.
+    /// Whether a client has authenticated as another Duke, an agent or the operator. Always false in standalone mode.
     #[must_use]
     pub fn is_privileged(&self, client: ClientId) -> bool {
         match &self.0 {
@@ -130,7 +129,7 @@ impl Engine {
         }
     }
 
-    /// Takes one thing that happened.
+    /// Handles one input.
     pub fn handle(&mut self, now: Time, input: Input) {
         match &mut self.0 {
             Rules::Managed(managed) => managed.handle(now, input),
@@ -138,7 +137,7 @@ impl Engine {
         }
     }
 
-    /// Lets time pass.
+    /// Advances time and runs the timers that are due.
     pub fn tick(&mut self, now: Time) {
         match &mut self.0 {
             Rules::Managed(managed) => managed.tick(now),
@@ -146,7 +145,7 @@ impl Engine {
         }
     }
 
-    /// The next thing to do, if it may be done yet.
+    /// The next output that is ready to be carried out.
     pub fn poll(&mut self) -> Option<Output> {
         match &mut self.0 {
             Rules::Managed(managed) => managed.poll(),

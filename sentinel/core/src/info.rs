@@ -1,4 +1,7 @@
-//! What a data server says of itself in INFO.
+//! Parses a data server's `INFO` reply into the facts that failover decisions need.
+//!
+//! These are mainly its role, replication IDs, offset and sync state. Unknown fields are skipped and missing ones get
+//! defaults, so that one parser serves all versions of Redis and Valkey.
 
 pub(crate) mod aside;
 #[cfg(test)]
@@ -11,32 +14,32 @@ use std::{
 
 use self::aside::Mark;
 
-/// What a replica tells for its offset that has no place in any stream.
+/// The offset that a replica reports when it has no position in any replication stream.
 const NO_OFFSET: u64 = 1;
 
-/// A server's part in replication, in its own words.
+/// The replication role that a server reports.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(crate) enum Role {
-    /// It has not said yet.
+    /// The server has not reported a role yet.
     #[default]
     Unknown,
-    /// It takes writes.
+    /// It is a master.
     Master,
-    /// It follows another.
+    /// It is a replica.
     Replica {
-        /// The host it was told to follow, as text.
+        /// Its master's host, as configured.
         host: String,
-        /// The port.
+        /// Its master's port.
         port: u16,
-        /// Both together, if the host is no name. It is compared at every turn.
+        /// The parsed address, if the host is an IP address. Cached because it is compared often.
         address: Option<SocketAddr>,
-        /// Whether it is in touch with it.
+        /// Whether its link to the master is up.
         link_up: bool,
     },
 }
 
 impl Role {
-    /// Sentinel's word for it.
+    /// Redis Sentinel's name for the role.
     pub(crate) fn word(&self) -> &'static str {
         match self {
             Self::Unknown => "unknown",
@@ -45,7 +48,8 @@ impl Role {
         }
     }
 
-    /// Whether it is a replica of nothing, as every server starts.
+    /// Whether it replicates from the placeholder `127.0.0.1:1`, as a managed server does at startup and a master after
+    /// it steps down.
     pub(crate) fn is_blank(&self) -> bool {
         matches!(self, Self::Replica { host, port, .. } if host == "127.0.0.1" && *port == 1)
     }
@@ -55,12 +59,12 @@ impl Role {
         matches!(self, Self::Replica { link_up: true, .. })
     }
 
-    /// Whether it was told to follow nothing, or never told to follow anybody.
+    /// Whether it is a replica without a real master: it has the placeholder address, or was set aside.
     pub(crate) fn follows_nothing(&self) -> bool {
         self.is_blank() || self.mark().is_some()
     }
 
-    /// In which epoch it was set aside, if it follows nothing for that reason.
+    /// The mark of the epoch in which it was [set aside](aside), if it was.
     pub(crate) fn mark(&self) -> Option<Mark> {
         match self {
             Self::Replica { address, .. } => Mark::read((*address)?),
@@ -68,17 +72,17 @@ impl Role {
         }
     }
 
-    /// Whether it was set aside in an epoch after this one.
+    /// Whether it was set aside in an epoch after `epoch`.
     pub(crate) fn is_aside_after(&self, epoch: u64) -> bool {
         self.mark().is_some_and(|mark| mark.after(epoch).is_some())
     }
 
-    /// Whether it follows `master`.
+    /// Whether it is configured to replicate from `master`.
     pub(crate) fn follows(&self, master: SocketAddr) -> bool {
         matches!(self, Self::Replica { address: Some(address), .. } if *address == master)
     }
 
-    /// The master that it follows is known by this address: the same host, another port.
+    /// Replaces the reported port of its master with the one by which this Duke identifies that server.
     pub(crate) fn readdress(&mut self, master: SocketAddr) {
         if let Self::Replica { port, address, .. } = self {
             (*port, *address) = (master.port(), Some(master));
@@ -86,12 +90,12 @@ impl Role {
     }
 }
 
-/// What was read from one INFO.
+/// The parsed fields of one `INFO` reply.
 #[expect(clippy::struct_excessive_bools, reason = "each is a field of INFO")]
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(crate) struct Info {
     pub(crate) run_id: String,
-    /// The path of the file that it was started with.
+    /// The path of the server's configuration file.
     pub(crate) config_file: String,
     pub(crate) version: String,
     pub(crate) is_valkey: bool,
@@ -99,7 +103,7 @@ pub(crate) struct Info {
     pub(crate) offset: u64,
     pub(crate) priority: u32,
     pub(crate) loading: bool,
-    /// It keeps a log of every write (`aof_enabled`), and reads that when it starts.
+    /// AOF is enabled (`aof_enabled`), so the server loads that file when it starts.
     pub(crate) logs: bool,
     /// It is writing a snapshot in the background.
     pub(crate) is_saving: bool,
@@ -107,44 +111,46 @@ pub(crate) struct Info {
     pub(crate) resident: u64,
     /// Its `maxmemory`, in bytes; 0 if it has none.
     pub(crate) maxmemory: u64,
-    /// How many keys it holds, in all its databases; it names none that is empty.
+    /// The number of keys in all databases.
     pub(crate) keys: u64,
     /// Seconds the link to the master has been down.
     pub(crate) link_down_seconds: u64,
-    /// Seconds since it last heard its master, while its link stands.
+    /// Seconds since it last heard from its master, while the link is up.
     pub(crate) heard_seconds: u64,
-    /// It is being given a whole new data set by its master.
+    /// A full sync is in progress.
     pub(crate) copying: bool,
-    /// It has not been in touch with any master since it started, or was master itself.
+    /// It has not connected to a master since it started or was last a master itself.
     pub(crate) untouched: bool,
-    /// One of both, or a copy was broken off after it had given up what it had.
+    /// It is `copying` or `untouched`, or an interrupted full sync has discarded its data.
     pub(crate) unsynced: bool,
     /// It started with its AOF, and has not replicated since.
     pub(crate) has_only_its_log: bool,
     pub(crate) lineage: Lineage,
-    /// The replicas a master names.
+    /// The replicas that a master lists.
     pub(crate) replicas: Vec<Follower>,
-    /// A replica that is not to be told of.
+    /// The replica must not be announced to clients (`replica_announced:0`).
     pub(crate) hidden: bool,
-    /// It is as new as Redis 6.2: it can hold its clients' writes (`CLIENT PAUSE … WRITE`), and has the
-    /// command `FAILOVER`, the only part of this that shows in its INFO.
+    /// It supports `CLIENT PAUSE … WRITE`. `INFO` shows that only indirectly, through the state of `FAILOVER`, which
+    /// Redis 6.2 also added.
     pub(crate) hands_over: bool,
-    /// It is in the middle of its own `FAILOVER`, takes no writes, and no other role.
+    /// It is running its own `FAILOVER` command, and accepts neither writes nor a role change.
     pub(crate) fails_over: bool,
-    /// A command of a replication stream has failed on it.
+    /// A command from a replication stream has failed on it.
     pub(crate) has_skipped_commands: bool,
-    /// It has refused to say more since, which waiting does not change.
+    /// It has since rejected `INFO` with an error that waiting will not fix.
     pub(crate) is_withheld: bool,
 }
 
 impl Info {
-    /// Takes an error as the next answer: the right may have been taken from us, or the command renamed.
+    /// Records an error reply to `INFO`. Our permission may have been revoked, or the command renamed.
     pub(crate) fn record_error(&mut self, error: &[u8]) {
         self.is_withheld = error.starts_with(b"NOPERM") || error.starts_with(b"ERR");
     }
 
-    /// A replica has lost its place in the stream, and tells the `offset` of what it had. It has that still if it has its backlog,
-    /// which goes when a copy takes the data's place: so it is when its link ends while it holds its clients' writes.
+    /// Handles a replica that has lost its position in the stream, but still reports the `offset` of its former data.
+    ///
+    /// It still has that data if it has its backlog, which a full sync discards. This happens when its link closes
+    /// while writes are paused.
     fn record_lost_place(&mut self, offset: u64, has_backlog: bool) {
         if has_backlog && !self.loading {
             self.offset = offset;
@@ -153,7 +159,7 @@ impl Info {
         }
     }
 
-    /// In Cluster mode a Duke has detached it, which counts as following this address.
+    /// In Cluster mode, records that a Duke has detached the server. That counts as replicating from `address`.
     pub(crate) fn mark_detached(&mut self, address: SocketAddr) {
         if self.role == Role::Master {
             (self.untouched, self.unsynced) = (true, true);
@@ -167,7 +173,8 @@ impl Info {
         };
     }
 
-    /// In Cluster mode it has not finished starting as a replica, which counts as loading while following this address.
+    /// In Cluster mode, records that the server has not finished starting as a replica. That counts as loading while
+    /// replicating from `address`.
     pub(crate) fn mark_starting(&mut self, address: SocketAddr) {
         self.mark_detached(address);
         (self.loading, self.offset) = (true, NO_OFFSET);
@@ -180,84 +187,86 @@ impl Info {
         }
     }
 
-    /// Its run id counts as not known.
+    /// Forgets the run ID.
     pub(crate) fn forget_process(&mut self) {
         self.run_id.clear();
     }
 
-    /// Whether it has not given up its data for a copy. One that was broken off may have left it nothing, and one that has begun
-    /// leaves it no offset but the first.
+    /// Whether the server has not discarded its data for a full sync. An interrupted sync may leave it without keys,
+    /// and one that has begun resets its offset.
     pub(crate) fn has_data_left(&self) -> bool {
         self.keys > 0 && self.offset > NO_OFFSET
     }
 
-    /// Whether it was started anew, and has read keys from a snapshot that tells no offset.
+    /// Whether the server has restarted and loaded keys from an RDB file that records no offset.
     pub(crate) fn has_nameless_snapshot(&self) -> bool {
         self.role.is_blank() && !self.logs && self.keys > 0 && self.offset == NO_OFFSET
     }
 
-    /// Whether it was started anew, has read keys from its append-only file, and has got nothing since.
+    /// Whether the server has restarted, loaded keys from its AOF, and not replicated since.
     pub(crate) fn has_read_log(&self) -> bool {
         self.untouched && self.logs && self.keys > 0 && self.offset == NO_OFFSET
     }
 
-    /// Its offset, if it has a place in the stream that it names.
+    /// The offset, if the server has a position in the stream of its replication ID.
     pub(crate) fn place(&self) -> Option<u64> {
         Some(self.offset).filter(|offset| *offset != NO_OFFSET)
     }
 
-    /// Whether it has received a whole new data set from `master`, and reads that. It needs nobody for the rest.
+    /// Whether the server is loading a full sync from `master`. It can finish that without the master.
     pub(crate) fn loads_copy_of(&self, master: SocketAddr) -> bool {
         self.loading && self.copying && self.role.follows(master)
     }
 
-    /// Whether it was just started, and reads what it has on its disk. Until that is done it names a history of its own, no
-    /// offset, and no append-only file (Redis 7.0).
+    /// Whether the server has just started and is loading from disk. Until it finishes, it reports a replication ID of
+    /// its own, no offset and, in Redis 7.0, no AOF.
     pub(crate) fn loads_from_disk(&self) -> bool {
         self.loading && self.role.is_blank()
     }
 }
 
-/// A replica, as its master tells of it.
+/// A replica as listed in its master's `INFO`.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) struct Follower {
     pub(crate) host: String,
     pub(crate) port: u16,
-    /// How much it has acknowledged, which it does once a second. Nothing until it has done so after a copy.
+    /// The offset that the replica acknowledges once a second. `None` until its first acknowledgement after a full
+    /// sync.
     pub(crate) offset: Option<u64>,
 }
 
-/// The names of a stream of writes: the present one, and the one it was continued from. Servers that
-/// share a name hold parts of the same history, so that their offsets can be compared.
+/// A server's current and previous replication ID. Servers that share an ID hold parts of the same stream of writes, or
+/// *history*, so their offsets can be compared.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(crate) struct Lineage {
     pub(crate) now: String,
     pub(crate) before: String,
-    /// Where the present stream left the one before it.
+    /// The offset at which the current history branched from the previous one.
     pub(crate) left: u64,
-    /// It is that of a master without a backlog (`repl_backlog_active:0`), as one is that has replicated with nobody since its start.
-    /// Its offset need not move whatever is written, its snapshots name no history, and it takes another name for its first replica.
+    /// The server is a master without a backlog (`repl_backlog_active:0`), as it is if it has not replicated since it
+    /// started. Its offset need not advance with writes, its snapshots record no replication ID, and it changes its ID
+    /// when its first replica connects.
     pub(crate) is_uncounted: bool,
 }
 
-/// What one history is to another.
+/// How one replication history relates to another.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub(crate) enum Novelty {
-    /// The same, or an older one.
+    /// It is the same history, or an older one.
     Former,
-    /// Nothing is known.
+    /// No relation is known.
     Unrelated,
-    /// It goes on from the other.
+    /// It continues the other history.
     Successor,
 }
 
 impl Lineage {
-    /// Whether the server named its history at all.
+    /// Whether the server has reported a replication ID.
     pub(crate) fn is_known(&self) -> bool {
         !self.now.is_empty()
     }
 
-    /// How much of the stream `name` a server holds that has `offset` of its own, if any.
+    /// How much of history `name` a server holds if its own offset is `offset`. `None` if neither of its IDs is `name`.
     pub(crate) fn part_of(&self, name: &str, offset: u64) -> Option<u64> {
         if self.now == name {
             Some(offset)
@@ -266,8 +275,7 @@ impl Lineage {
         }
     }
 
-    /// How likely this is the history of the master that came after the one with the history `former`: it
-    /// goes on from that, has nothing to do with it, or is that very history or an older one.
+    /// How this history relates to `former`, which indicates whether it belongs to the next master.
     pub(crate) fn novelty(&self, former: Option<&Self>) -> Novelty {
         match former {
             Some(former) if self.before == former.now => Novelty::Successor,
@@ -276,7 +284,7 @@ impl Lineage {
         }
     }
 
-    /// Up to which offset a master's stream is the same as that of the `former` one, if their names show that.
+    /// The offset up to which this history equals `former`, if their IDs show a relation.
     pub(crate) fn fork_from(&self, former: &Self) -> Option<u64> {
         if self.now == former.now {
             Some(u64::MAX)
@@ -289,7 +297,7 @@ impl Lineage {
         }
     }
 
-    /// Whether two servers hold parts of one history.
+    /// Whether the two servers share a replication ID.
     pub(crate) fn meets(&self, other: &Self) -> bool {
         let named = |id: &&String| id.bytes().any(|byte| byte != b'0');
         let ours = [&self.now, &self.before];
@@ -298,14 +306,14 @@ impl Lineage {
     }
 }
 
-/// Whether a server's name for its process or its history can be kept as one word. Real ones have 40 characters.
+/// Whether a run ID or replication ID can be stored as one word. Real ones have 40 characters.
 pub(crate) fn is_id(name: &str) -> bool {
     (1..=64).contains(&name.len()) && name.bytes().all(|byte| byte.is_ascii_alphanumeric())
 }
 
-/// Reads INFO's text; unknown lines are skipped.
+/// Parses the text of an `INFO` reply, and skips unknown lines.
 pub(crate) fn read(text: &[u8]) -> Info {
-    // Nearly always it is text; finding that out is quicker than mending it.
+    // The reply is nearly always valid UTF-8, and validation is faster than the lossy conversion.
     let text = str::from_utf8(text).map_or_else(|_| String::from_utf8_lossy(text), Cow::Borrowed);
     let mut info = Info {
         priority: 100,
@@ -321,7 +329,7 @@ pub(crate) fn read(text: &[u8]) -> Info {
         match key {
             "run_id" => value.clone_into(&mut info.run_id),
             "redis_version" => value.clone_into(&mut info.version),
-            // Valkey's own follows the one that it is compatible with.
+            // Valkey reports its own version after the Redis version that it is compatible with.
             "valkey_version" => (info.version, info.is_valkey) = (value.to_owned(), true),
             "unexpected_error_replies" => info.has_skipped_commands = value != "0",
             "config_file" => value.clone_into(&mut info.config_file),
@@ -342,7 +350,7 @@ pub(crate) fn read(text: &[u8]) -> Info {
             }
             "master_replid" => value.clone_into(&mut info.lineage.now),
             "master_replid2" => value.clone_into(&mut info.lineage.before),
-            // The first byte of the present stream; without one before it, −1.
+            // The first byte of the current history, or −1 if there is no previous one.
             "second_repl_offset" => {
                 info.lineage.left = value
                     .parse()
@@ -395,8 +403,8 @@ fn read_role(role: &str, host: String, port: u16, link_up: bool) -> Role {
     }
 }
 
-/// Key and value of every line that has both. Lines are short, so that searching byte by byte is quicker than
-/// [`str::lines`] and [`str::split_once`].
+/// The key and value of every line that has both. Lines are short, so a bytewise search is faster than [`str::lines`]
+/// and [`str::split_once`].
 fn entries(mut text: &str) -> impl Iterator<Item = (&str, &str)> {
     let lines = text.as_bytes().split_inclusive(|byte| *byte == b'\n');
     lines.filter_map(move |bytes| {
@@ -408,8 +416,8 @@ fn entries(mut text: &str) -> impl Iterator<Item = (&str, &str)> {
     })
 }
 
-/// Reads `slave0:ip=10.0.0.2,port=6379,…`. During a full synchronization Valkey 8 has a second connection to a replica,
-/// which shows as one more, and under whatever address it comes from.
+/// Parses `slave0:ip=10.0.0.2,port=6379,…`. Skips the second connection that Valkey 8 uses during a full sync, which is
+/// listed as another replica under its source address.
 fn replica(key: &str, value: &str) -> Option<Follower> {
     let counts = numbered(key, "slave") && field(value, "type") != Some("rdb-channel");
     counts.then_some(())?;
@@ -427,14 +435,14 @@ fn keys(key: &str, value: &str) -> Option<u64> {
     field(value, "keys")?.parse().ok()
 }
 
-/// Whether a line's key is `prefix` with a number behind it.
+/// Whether a key is `prefix` followed by a number.
 fn numbered(key: &str, prefix: &str) -> bool {
     key.strip_prefix(prefix).is_some_and(|number| {
         !number.is_empty() && number.bytes().all(|byte| byte.is_ascii_digit())
     })
 }
 
-/// One field of a value that has several.
+/// One field of a value of the form `a=1,b=2`.
 fn field<'v>(value: &'v str, name: &str) -> Option<&'v str> {
     value
         .split(',')

@@ -1,24 +1,26 @@
-//! The engine of Duke: a state machine that decides who is master, without doing any I/O.
+//! The engine of Duke, a failover sentinel for Redis and Valkey: a state machine that decides which server is the
+//! master.
 //!
-//! It opens no socket, reads no clock, no environment and no file, and starts no thread. Whatever
-//! happens to a Duke is an [`Input`]; whatever it wants done is an [`Output`]. Time is an argument,
-//! randomness is seeded by the caller, so the same inputs always give the same outputs.
+//! The engine does no I/O. It opens no socket, reads no clock, environment or file, and starts no thread. Every event
+//! is an [`Input`], and every action is an [`Output`]. The caller passes in the time and seeds the randomness, so the
+//! same inputs always give the same outputs. That lets a simulator test the code that runs in production.
+//!
+//! In *managed mode* an operator supplies the membership of one group. In *standalone mode* Duke reads a
+//! `sentinel.conf` and replaces Redis Sentinel. The failover rules that both share are in the module `group`, which is
+//! the place to start an audit.
 //!
 //! # The driver's duties
 //!
-//! [`driver::Driver`] fulfils them all; whoever has sockets, a clock and a disk runs that.
+//! [`driver::Driver`] implements all of these. Code that has sockets, a clock and a disk should use it.
 //!
 //! 1. Create the engine with [`Engine::new`].
-//! 2. Tell it each thing that happens with [`Engine::handle`], and call [`Engine::tick`] no later
-//!    than [`Engine::deadline`].
-//! 3. After each of these take outputs with [`Engine::poll`] until there are none, in order, before
-//!    the next input.
-//! 4. Make a [`Output::Persist`] durable, then say so with [`DiskInput::Persisted`]. A newer one replaces
-//!    an older one. Until it is durable `poll` gives nothing that depends on it: a vote leaves only
-//!    when it is on disk, while watching goes on.
-//! 5. A client that is trusted ([`Output::Trust`]) and has asked nothing else since may be answered from
-//!    the directory ([`Output::Directory`]) without the engine. Report that with [`ClientInput::Served`] before the
-//!    next input that is about any client.
+//! 2. Report each event with [`Engine::handle`], and call [`Engine::tick`] no later than [`Engine::deadline`].
+//! 3. After each of these calls, carry out all outputs from [`Engine::poll`] in order, before the next input.
+//! 4. Make each [`Output::Persist`] durable, and then report [`DiskInput::Persisted`]. A newer state replaces an older
+//!    one. Until then, `poll` withholds the outputs that depend on it. A vote is thus sent only once it is on disk,
+//!    while monitoring continues.
+//! 5. A trusted client ([`Output::Trust`]) that has sent no other request since may be answered from the cache
+//!    ([`Output::Directory`]). Report that with [`ClientInput::Served`] before the next input about any client.
 //!
 //! ```
 //! use duke_core::{DiskInput, Durable, Engine, Input, Output, Secrets, Time, settings};

@@ -1,12 +1,15 @@
-//! Outgoing connections, for both kinds of groups. A [`Link`] is the book-keeping of one: whether it stands, what
-//! was asked on it, since when its peer owes us an answer, and when to try again. All of them together are
-//! [`Links`]. Whose they are, what is asked there and how often is the group's own.
+//! The state of an outgoing connection to a server or another Duke, and the measurement of that peer's silence.
 //!
-//! Silence counts from the oldest attempt to hear something (a connection attempt, a PING) that was
-//! not answered, never from the last answer: time without an attempt is not silence.
+//! A [`Link`] tracks whether one connection is established, which requests are outstanding, and when to reconnect.
+//! [`Links`] is the registry of all connections. Managed and standalone mode decide what to send on them, and how
+//! often.
 //!
-//! An address proves nothing, because it goes to whoever comes next: until the peer has accepted our login, no answer
-//! counts and no order is sent. A peer that refuses the login counts as silent, and its reason is kept for people.
+//! Silence counts from the oldest unanswered connection attempt or PING, never from the last reply. Time in which this
+//! Duke did not ask, or was stalled itself, is not held against the peer.
+//!
+//! An address does not identify a peer, because addresses are reused. Until the peer has accepted our login, no reply
+//! counts and no role change is sent. A peer that rejects the login counts as silent, and its error is kept for users
+//! to see.
 
 mod login;
 mod order;
@@ -31,39 +34,40 @@ use crate::{
     time::Time,
 };
 
-/// Between two connection attempts to somebody who cannot be reached.
+/// The pause between connection attempts to an unreachable peer.
 pub(crate) const RECONNECT: Duration = Duration::from_millis(100);
-/// Between two attempts to a peer that has been silent for long, in open groups, which may watch thousands.
+/// The pause between attempts to a peer that has long been silent. Standalone mode uses it, because it may monitor
+/// thousands.
 pub(crate) const RECONNECT_SLOW: Duration = Duration::from_secs(1);
 const LONG_SILENCE: Duration = Duration::from_secs(10);
-/// Between two logins at somebody who refuses us: soon enough that one refusal alone is nobody's death, seldom
-/// enough not to fill the other's log.
+/// The pause after a rejected login. It is short enough that one rejection does not make the peer count as down, and
+/// long enough not to flood the peer's log.
 const REFUSED: Duration = Duration::from_millis(500);
-/// The most PINGs that wait for an answer at a time.
+/// The most PINGs that may be outstanding.
 const PINGS_MAX: usize = 64;
-/// How long a connection stands at least before silence alone makes it worth a new one. After a cut
-/// TCP itself would repeat what was lost only after many seconds. Sentinel: min-link-reconnect-period,
-/// fifteen seconds.
+/// The minimum age at which a silent connection is replaced. After a partition, TCP would retransmit only after many
+/// seconds. Sentinel's `min-link-reconnect-period` is fifteen seconds.
 const RENEWAL: Duration = Duration::from_secs(2);
-/// How late this Duke may be before it doubts its own clock rather than others' silence. Sentinel:
-/// TILT, which stands still for half a minute instead.
+/// How late this process may run before the delay counts as its own stall, and not as the peers' silence. Sentinel
+/// instead enters TILT mode, and does nothing for 30 seconds.
 pub(crate) const STALL: Duration = Duration::from_millis(100);
-/// For how many stalls in a row all the time since our last run is taken off a peer's silence, and not only our delay.
+/// For this many consecutive stalls, all the time since our last run is deducted from a peer's silence. After that,
+/// only our delay is.
 const PARDONS_MAX: u32 = 4;
 /// The refusal that is shown when a TLS handshake fails.
 const UNTRUSTED: &str = "ERR the peer has no certificate that is trusted here, or does not use TLS";
 
-/// Time in which this process did not run, as its clock tells once it runs again.
+/// A stall of this process, as measured by its clock when it runs again.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) struct Lapse {
-    /// How much later it runs than it wanted to.
+    /// How long after its deadline it runs.
     pub(crate) late: Duration,
     /// How long ago it last ran.
     pub(crate) whole: Duration,
 }
 
 impl Lapse {
-    /// It runs again `now`, ran `last` then, and wanted to when it was `due`.
+    /// Measures the stall of a process that ran at `last`, was `due` to run again, and runs `now`.
     pub(crate) fn since(last: Time, due: Option<Time>, now: Time) -> Self {
         assert!(now >= last, "time went back from {last:?} to {now:?}");
         Self {
@@ -72,10 +76,10 @@ impl Lapse {
         }
     }
 
-    /// How much of it is not counted as time in which somebody was waited for, if it is the `nth` of that wait.
+    /// How much of the stall to deduct from a wait in which it is the `nth` stall.
     ///
-    /// The stall may have begun at any time since our last run, so all that time is taken off. After [`PARDONS_MAX`] stalls
-    /// only the delay is: a process that is always late must still come to the end of its patience.
+    /// The stall may have begun at any time since our last run, so all that time is deducted. After [`PARDONS_MAX`]
+    /// stalls only the delay is, so that timeouts still expire in a process that is always late.
     pub(crate) fn pardoned(self, nth: u32) -> Duration {
         if nth > PARDONS_MAX {
             self.late
@@ -85,47 +89,48 @@ impl Lapse {
     }
 }
 
-/// How far a connection is.
+/// The state of a connection.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum State {
-    /// There is none; the next attempt is due then.
+    /// Disconnected. The next attempt is due at this time.
     Idle(Time),
-    /// On its way.
+    /// A connection attempt is in progress.
     Connecting(LinkId),
-    /// It stands, and nothing may be asked before whoever is there answered what was said first.
+    /// Connected, but no request may be sent until the peer has answered the handshake.
     Waiting(LinkId),
-    /// It stands, and our login was said on it: questions may follow at once, but no answer counts before that is
-    /// accepted.
+    /// Connected, with our login sent. Requests may follow at once, but no reply counts until the login is accepted.
     LoggingIn(LinkId),
-    /// It stands, and we were let in.
+    /// Connected and logged in.
     Up(LinkId),
 }
 
-/// One connection.
+/// One outgoing connection. `P` describes the purpose of a request.
 #[derive(Debug)]
 pub(crate) struct Link<P> {
     state: State,
-    /// Requests that were not answered yet and what each is for, the oldest first.
+    /// The unanswered requests and their purposes, oldest first.
     asked: VecDeque<(RequestId, P)>,
     pings: VecDeque<Time>,
-    /// The oldest attempt of which no answer has come, from before the last reconnection.
+    /// The start of the peer's silence, apart from `pings`: the oldest connection attempt or earlier PING without a
+    /// valid reply.
     waiting: Option<Time>,
-    /// When the connection came to stand.
+    /// When the connection was established.
     stood: Time,
-    /// When it was last to be made anew at once.
+    /// When the last immediate reconnection was scheduled.
     hurried: Option<Time>,
-    /// The last answer to PING, whatever it said.
+    /// When the last reply to PING arrived, including errors.
     pub(crate) replied: Time,
-    /// The last answer to PING that showed life.
+    /// When the last reply to PING arrived that showed the peer to be alive.
     pub(crate) answered: Time,
-    /// Lapses of ours since then.
+    /// Stalls of this process since `answered`.
     lapses: u32,
-    /// When the last PING that showed life was sent. Unlike the time of its answer, a stall of this process cannot make it later.
+    /// When the PING for that reply was sent. Unlike the time of the reply, a stall of this process cannot make it
+    /// later.
     pub(crate) responsive_at: Time,
     next_ping: Time,
     /// The last attempt failed for a [shortage](LinkError::Shortage) of our own.
     is_short: bool,
-    /// Why we are not let in there; nothing as long as we were, or nobody answered.
+    /// Why the peer rejects our connections. `None` if it accepts them or is unreachable.
     pub(crate) refusal: Option<String>,
 }
 
@@ -170,12 +175,12 @@ impl<P> Link<P> {
         self.waiting.get_or_insert(now);
     }
 
-    /// The peer is to be heard of from now on, although nothing can be asked yet.
+    /// Starts to count the peer's silence, although no request can be sent yet.
     pub(crate) fn owed(&mut self, now: Time) {
         self.waiting.get_or_insert(now);
     }
 
-    /// The connection on which questions may be asked: their answers come behind that to the login.
+    /// The connection, if requests may be sent on it. Their replies follow the reply to the login.
     pub(crate) fn reached(&self) -> Option<LinkId> {
         match self.state {
             State::LoggingIn(link) | State::Up(link) => Some(link),
@@ -183,13 +188,14 @@ impl<P> Link<P> {
         }
     }
 
-    /// The connection stands. No request may follow until the peer has answered the first one.
+    /// Marks the connection as established. No further request may be sent until the peer has answered the first one.
     pub(crate) fn begin_handshake(&mut self, now: Time, id: LinkId) {
         self.stands(now, id);
         self.state = State::Waiting(id);
     }
 
-    /// The connection stands and the login is sent. Requests may follow, but their answers count only once it is accepted.
+    /// Marks the connection as established and the login as sent. Requests may follow, but their replies count only
+    /// once it is accepted.
     pub(crate) fn begin_login(&mut self, now: Time, id: LinkId) {
         self.stands(now, id);
         self.state = State::LoggingIn(id);
@@ -201,12 +207,12 @@ impl<P> Link<P> {
         self.next_ping = now;
     }
 
-    /// The peer accepted our login: from now on its answers count.
+    /// Records that the peer has accepted our login. Its replies count from now on.
     pub(crate) fn admitted(&mut self) {
         self.state = self.id().map_or(self.state, State::Up);
     }
 
-    /// The peer refuses us, in these words. The log says so once.
+    /// Records why the peer rejects us, and logs each new reason once.
     pub(crate) fn refused(&mut self, owner: &impl Debug, refusal: String) {
         if self.refusal.as_ref() != Some(&refusal) {
             tracing::warn!(?owner, %refusal, "a peer rejects this Duke's connections");
@@ -214,14 +220,15 @@ impl<P> Link<P> {
         }
     }
 
-    /// The peer refuses us no more.
+    /// Records that the peer no longer rejects us.
     pub(crate) fn clear_refusal(&mut self, owner: &impl Debug) {
         if self.refusal.take().is_some() {
             tracing::info!(?owner, "a peer accepts this Duke's connections again");
         }
     }
 
-    /// The driver reports that the connection is down; see [`Link::lost`]. A failed TLS handshake is a refusal.
+    /// Handles a connection that the driver reports as down; see [`Link::lost`]. A failed TLS handshake counts as a
+    /// rejection.
     pub(crate) fn down(
         &mut self,
         owner: &impl Debug,
@@ -250,14 +257,15 @@ impl<P> Link<P> {
         logs_in && now >= self.login_deadline()
     }
 
-    /// The connection was lost, or never stood; returns whether it stood.
+    /// Schedules the next attempt after a lost or failed connection. Returns whether it had been logged in.
     ///
-    /// One that stood is made anew at once, but not twice within [`RECONNECT`]. If the peer accepts and closes the new one,
-    /// too, it may be dying: attempts follow within milliseconds. Otherwise the next one follows a pause of `slowest` at most.
+    /// Such a connection is retried at once, but not twice within [`RECONNECT`]. If the peer accepts and closes the new
+    /// one too, it may be dying, so further attempts follow within milliseconds. A rejected login is retried after
+    /// [`REFUSED`], and any other failure after at most `slowest`.
     fn lost(&mut self, now: Time, error: LinkError, slowest: Duration) -> bool {
         let stood = self.up().is_some();
         if matches!(self.state, State::Connecting(_)) && error == LinkError::Refused {
-            // Whoever refused our login is not there any more.
+            // The process that rejected our login is gone.
             self.refusal = None;
         }
         let hurries = self.hurried.is_none_or(|last| now.since(last) >= RECONNECT);
@@ -280,31 +288,32 @@ impl<P> Link<P> {
         };
         self.ended(now.after(pause));
         if error == LinkError::Shortage {
-            // Nobody was called: the time until the next attempt is not the peer's silence.
+            // The peer was not contacted, so the pause does not count as its silence.
             self.waiting = self.waiting.map(|since| since.after(pause));
         }
         stood
     }
 
-    /// If there is no connection the next attempt is due now: its peer has an address now, or another one.
+    /// Makes the next connection attempt due now, for example because the peer's address has changed.
     pub(crate) fn retry(&mut self, now: Time) {
         if let State::Idle(due) = &mut self.state {
             *due = now.min(*due);
         }
     }
 
-    /// How long it has stood.
+    /// How long ago the connection was established.
     pub(crate) fn stood_for(&self, now: Time) -> Duration {
         now.since(self.stood)
     }
 
-    /// Whether a new connection may hear what this one does not, which owes an answer for longer than `patience`.
+    /// Whether to replace the connection, because the login has timed out or the peer has been silent for longer than
+    /// `patience`.
     pub(crate) fn is_stale(&self, now: Time, patience: Duration) -> bool {
         let is_old = self.up().is_some() && now.since(self.stood) >= RENEWAL;
         self.is_ignored(now) || (is_old && self.is_silent(now, patience))
     }
 
-    /// Takes a stall of this process off the peer's silence.
+    /// Deducts a stall of this process from the peer's silence.
     pub(crate) fn forgive(&mut self, now: Time, lapse: Lapse) {
         self.lapses = self.lapses.saturating_add(1);
         let lost = lapse.pardoned(self.lapses);
@@ -313,7 +322,7 @@ impl<P> Link<P> {
         }
     }
 
-    /// The connection is gone; whatever waited goes on waiting.
+    /// Drops the connection and its requests, and schedules the next attempt. The peer's silence keeps counting.
     pub(crate) fn ended(&mut self, retry: Time) {
         if let Some(oldest) = self.pings.front() {
             self.waiting = Some(self.waiting.map_or(*oldest, |since| since.min(*oldest)));
@@ -323,22 +332,22 @@ impl<P> Link<P> {
         self.state = State::Idle(retry);
     }
 
-    /// A request was sent, and its answer is awaited.
+    /// Records a request that awaits its reply.
     fn sent(&mut self, request: RequestId, purpose: P) {
         self.asked.push_back((request, purpose));
     }
 
-    /// The requests that were not answered yet, the oldest first.
+    /// The unanswered requests, oldest first.
     pub(crate) fn pending(&self) -> impl ExactSizeIterator<Item = &(RequestId, P)> {
         self.asked.iter()
     }
 
-    /// These requests were withdrawn before they left: no answer will come.
+    /// Forgets requests that were withdrawn before they were sent, and so will get no reply.
     pub(crate) fn cancel(&mut self, requests: &BTreeSet<RequestId>) {
         self.asked.retain(|(id, _)| !requests.contains(id));
     }
 
-    /// Drops the answers still to come to some requests: they describe the time before now.
+    /// Ignores the future replies to some outstanding requests, because they may describe an earlier state.
     pub(crate) fn ignore_pending(&mut self, is_outdated: impl Fn(&P) -> bool)
     where
         P: Default,
@@ -348,8 +357,8 @@ impl<P> Link<P> {
         }
     }
 
-    /// What was asked with this request, which was answered now. Until we were let in nothing counts but the answers
-    /// to what `introduces` us.
+    /// Removes an answered request and returns its purpose. Before the login is accepted, only requests that
+    /// `introduces` accepts are returned.
     pub(crate) fn take(
         &mut self,
         request: RequestId,
@@ -365,36 +374,37 @@ impl<P> Link<P> {
         self.reached().is_some() && self.may_ping() && self.next_ping <= now
     }
 
-    /// Whether one more PING may wait for its answer.
+    /// Whether there is room for another outstanding PING.
     pub(crate) fn may_ping(&self) -> bool {
         self.pings.len() < PINGS_MAX
     }
 
-    /// A PING was sent, and the next one is due then.
+    /// Records a PING, and schedules the next one.
     fn pinged(&mut self, now: Time, next: Time) {
         self.pings.push_back(now);
         self.next_ping = next;
     }
 
-    /// The next PING is due `period` after the last one that was not answered, or from now.
+    /// Brings the next PING forward to `period` after the last unanswered one, or after `now` if there is none.
     pub(crate) fn hurry(&mut self, now: Time, period: Duration) {
         let last = self.pings.back().copied().unwrap_or(now);
         self.next_ping = self.next_ping.min(last.after(period));
     }
 
-    /// The oldest PING was answered; returns whether that shows life. As Sentinel: a server that loads or has lost its master is alive.
+    /// Records the reply to the oldest PING, and returns whether it shows the peer to be alive. As in Sentinel,
+    /// `LOADING` and `MASTERDOWN` do.
     pub(crate) fn ponged(&mut self, now: Time, reply: &Frame) -> bool {
         let lives = |text: &[u8]| text.starts_with(b"LOADING") || text.starts_with(b"MASTERDOWN");
         let is_alive = is_pong(reply) || reply.as_error().is_some_and(|text| lives(text));
         self.record_pong(now, is_alive)
     }
 
-    /// The same for an answer that the caller has judged.
+    /// Like [`Self::ponged`], for a reply that the caller has judged.
     pub(crate) fn record_pong(&mut self, now: Time, is_alive: bool) -> bool {
         let sent = self.pings.pop_front();
         self.replied = now;
         if is_alive {
-            // A lapse moves the send times of outstanding PINGs.
+            // A stall has shifted the send times of outstanding PINGs.
             if let Some(sent) = sent.filter(|_| self.lapses == 0) {
                 self.responsive_at = sent;
             }
@@ -407,24 +417,25 @@ impl<P> Link<P> {
         is_alive
     }
 
-    /// The PINGs that are still to be answered count as sent now.
+    /// Treats the outstanding PINGs as sent `now`.
     pub(crate) fn redate_pings(&mut self, now: Time) {
         self.pings.iter_mut().for_each(|sent| *sent = now);
     }
 
-    /// Somebody else has just heard the peer: its silence counts from now, and it is tried again at once.
+    /// Restarts the count of the peer's silence and reconnects at once, because another source has just heard from it.
     pub(crate) fn restart_silence(&mut self, now: Time) {
         self.redate_pings(now);
         self.waiting = self.waiting.map(|_| now);
         self.retry(now);
     }
 
-    /// The peer showed life without answering PING: silence counts from the next attempt.
+    /// Records a sign of life other than a reply to PING. Silence then counts from the next attempt or outstanding
+    /// PING.
     pub(crate) fn end_silence(&mut self) {
         (self.waiting, self.lapses) = (None, 0);
     }
 
-    /// Since when the peer owes an answer.
+    /// When the peer's silence began, if a reply is outstanding.
     pub(crate) fn silent_since(&self) -> Option<Time> {
         match (self.waiting, self.pings.front()) {
             (Some(since), Some(ping)) => Some(since.min(*ping)),
@@ -433,19 +444,19 @@ impl<P> Link<P> {
         }
     }
 
-    /// Whether it has owed one for longer than it may.
+    /// Whether the peer has been silent for longer than `down_after`.
     pub(crate) fn is_silent(&self, now: Time, down_after: Duration) -> bool {
         let since = self.silent_since();
         since.is_some_and(|since| now.since(since) > down_after)
     }
 
-    /// From when on that is so, if no answer comes before.
+    /// When [`Self::is_silent`] becomes true, unless a reply arrives first.
     pub(crate) fn silence_counts(&self, down_after: Duration) -> Option<Time> {
         let since = self.silent_since()?;
         Some(since.after(down_after).after(Duration::from_millis(1)))
     }
 
-    /// When there is something to do for it again.
+    /// When the next reconnection, PING or login timeout is due.
     pub(crate) fn deadline(&self) -> Option<Time> {
         let ping = self.may_ping().then_some(self.next_ping);
         match self.state {
@@ -458,7 +469,7 @@ impl<P> Link<P> {
     }
 }
 
-/// Whether this is what a healthy peer answers to PING.
+/// Whether this is a healthy peer's reply to PING.
 pub(crate) fn is_pong(reply: &Frame) -> bool {
     matches!(reply, Frame::Simple(text) if *text == "PONG")
 }

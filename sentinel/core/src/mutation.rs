@@ -1,102 +1,101 @@
-//! Deliberate faults. The simulator breaks one rule at a time and must notice it: a rule whose loss
-//! nobody notices is not tested.
+//! Deliberate faults that test the simulator. It breaks one safety rule at a time, and must detect the result. A rule
+//! that can be broken unnoticed is not tested.
 //!
-//! Without the feature `mutation` no fault can be chosen and every hook is the constant false; with
-//! it, hooks are inert until `Engine::mutate` names one. A rule that only one kind
-//! of group has is broken there only.
+//! Without the feature `mutation`, no fault can be selected and every hook is the constant `false`. With it, hooks do
+//! nothing until `Engine::mutate` selects one. A rule that exists in only one mode is broken only there.
 
-/// A rule that is broken on purpose.
+/// A deliberate fault in the engine.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Mutant {
-    /// Any epoch or generation is believed, however far ahead.
+    /// Any epoch or generation is accepted, however far ahead.
     BelieveAbsurdEpochs,
-    /// A master is gone if one Duke alone is refused a connection.
+    /// A master counts as gone if it refuses a single Duke's connection.
     BelieveOneRefusal,
-    /// Whoever asks is voted for, member or not.
+    /// Votes are granted to non-members.
     CountStrangers,
-    /// The old master makes way although its clients' writes may not be held any more.
+    /// The old master is demoted although its pause of writes may have expired.
     DemoteLate,
-    /// In Cluster mode, a promotion forgets no server.
+    /// In Cluster mode, a promoted server is not told to forget any other server.
     ForgetNothing,
-    /// Who stands for election goes on when the master is back.
+    /// A candidate continues after the master has recovered.
     GoOnWithoutReason,
-    /// A hello of an older generation is believed.
+    /// A hello from an older generation is accepted.
     HearOlderGenerations,
-    /// Every hello is believed, whatever its master's epoch.
+    /// Every hello is accepted, whatever its master's epoch.
     HearOlderMasters,
-    /// Offsets of different histories are compared.
+    /// Offsets under different replication IDs are compared.
     IgnoreLineage,
-    /// A refused login is taken for an accepted one.
+    /// A rejected login counts as accepted.
     IgnoreRefusals,
-    /// A master that refuses Dukes' connections is gone although its replicas are in touch with it.
+    /// A master that refuses the Dukes' connections counts as gone although its replicas are connected to it.
     IgnoreReplicas,
-    /// Who stands or votes does not look which list of Dukes it holds, or the other one.
+    /// Candidates and voters ignore the versions of their membership lists.
     IgnoreRosters,
-    /// In Cluster mode, servers are promoted during a resharding step, with the slots of before it.
+    /// In Cluster mode, servers are promoted during a resharding step, with the slots from before it.
     IgnoreSteps,
-    /// Nothing speaks for a silent master.
+    /// Signs that a silent master is running are ignored.
     IgnoreVetoes,
-    /// In Cluster mode, a server is promoted although its view gives the shard slots of another one.
+    /// In Cluster mode, a server is promoted although its view gives its shard the slots of another.
     IgnoreViews,
-    /// A master that made way for nothing does not get its role back.
+    /// A master that stepped down is not promoted again when the switchover fails.
     KeepRole,
-    /// Who leads counts its own vote before that is on disk.
+    /// A candidate counts its own vote before that is on disk.
     LeadBeforeOwnVote,
-    /// One vote makes a leader.
+    /// One vote elects a leader.
     LeadWithoutMajority,
-    /// A former master that takes writes is left alone.
+    /// A former master that accepts writes is not demoted.
     LeaveFormerMasters,
-    /// A new master is named to clients before it is on disk.
+    /// A new master is announced to clients before it is on disk.
     NameEarly,
-    /// A replica is promoted beside a node that another leader has made master.
+    /// A replica is promoted although another leader has already promoted a server.
     PassOverHeir,
-    /// A living master is replaced without waiting for its last writes.
+    /// A running master is replaced without waiting for its last writes.
     PromoteAtOnce,
-    /// A replica is promoted before the old master made way.
+    /// A replica is promoted before the old master has stepped down.
     PromoteFirst,
-    /// A node is promoted although it is in its first copy, empty or of another history, once the master has been
-    /// away for long; in an open group, an empty one at once.
+    /// After a long outage, a server is promoted although it is empty, in its initial sync or has an unrelated
+    /// replication ID. In standalone mode, an empty one is promoted at once.
     PromoteHalfSynced,
-    /// Where it is bounded what may be lost, a replica that lacks more is promoted while a better one is out of reach.
+    /// With bounded durability, a replica that lags beyond the bound is promoted while a better one is unreachable.
     PromoteLeftBehind,
     /// The replica with the least data is promoted.
     PromoteLowest,
-    /// Where replicas confirm writes, whoever has most is promoted while others may go on confirming.
+    /// Where replicas confirm writes, the one with the most data is promoted while others can still confirm.
     PromoteUnconfirmed,
-    /// One other Duke's past is enough to recover from.
+    /// A Duke recovers its election state from a single other Duke.
     RecoverFromOne,
-    /// Whose disk takes nothing stands for election and votes all the same.
+    /// A Duke that cannot write its state still stands for election and votes.
     RelyOnFailingDisk,
-    /// A candidacy does not begin an epoch of its own.
+    /// A candidacy does not start a new epoch.
     StandAgainInEpoch,
-    /// A Duke takes its turn to stand for election three seconds late.
+    /// A Duke stands for election three seconds late.
     StandLate,
-    /// Nodes that an election has set aside are told to follow the master of before.
+    /// Servers that an election has set aside are pointed back at the old master.
     RepointAside,
-    /// Orders are given whether or not a majority believes in the master.
+    /// Servers are repointed without a majority's agreement on the master.
     RepointInMinority,
-    /// Where replicas confirm writes, one of those that have to be heard is not waited for.
+    /// Where replicas confirm writes, one witness fewer than necessary is enough.
     TrustFewerWitnesses,
-    /// A replica that this Duke did not see start counts as having all that it ever confirmed.
+    /// A replica that this Duke did not see start is assumed to hold every write that it ever confirmed.
     TrustUnseenProcesses,
-    /// A vote is said before it is on disk.
+    /// A vote is sent before it is on disk.
     VoteEarly,
-    /// A vote does not exclude another one in the same epoch.
+    /// A Duke can vote twice in one epoch.
     VoteTwice,
-    /// A Duke without memory votes.
+    /// A Duke without election state votes.
     VoteWithoutMemory,
 }
 
-/// A rule of the driver that is broken on purpose.
+/// A deliberate fault in the driver.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum DriverMutant {
-    /// A state counts as durable as soon as it is to be written.
+    /// A state counts as durable as soon as its write is requested.
     AcknowledgeEarly,
     /// A state is written without epochs and votes.
     ForgetEpochs,
 }
 
-/// The rule that is broken here, if one is.
+/// The active fault, if any.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Broken<R = Mutant>(Option<R>);
 
@@ -107,20 +106,20 @@ impl<R> Default for Broken<R> {
 }
 
 impl<R: Copy + Eq> Broken<R> {
-    /// Breaks a rule from now on.
+    /// Activates a fault.
     #[cfg(feature = "mutation")]
     pub(crate) fn set(&mut self, rule: R) {
         self.0 = Some(rule);
     }
 
-    /// Whether it is this rule; never without the feature.
+    /// Whether this fault is active. Always false without the feature `mutation`.
     pub(crate) fn is(self, rule: R) -> bool {
         cfg!(feature = "mutation") && self.0 == Some(rule)
     }
 }
 
 impl Broken<DriverMutant> {
-    /// What is written instead of a state.
+    /// Applies the active fault to a state that is about to be written.
     pub(crate) fn spoil(self, state: String) -> String {
         const LOST: [&str; 2] = ["sentinel current-epoch", "sentinel leader-epoch"];
         if !self.is(DriverMutant::ForgetEpochs) {

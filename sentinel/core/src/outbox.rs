@@ -1,11 +1,14 @@
-//! What the engine wants done, in the order in which it may leave.
+//! The queue of the engine's outputs, which holds some of them back until the state is durable.
 //!
-//! Decides which outputs wait for the disk. Whatever promises something (votes, events, orders to follow)
-//! leaves only when everything remembered before it is durable; orders of whoever leads a succession leave at
-//! once, because its own vote is on disk. Whatever only looks (connections,
-//! PING, INFO, questions, and answers to these) leaves at once: a slow disk must not make the others
-//! look silent to this Duke, nor this Duke to them. On one connection only what depends on nothing
-//! else there, as PING does, overtakes what waits; and news, on which nothing depends, are overtaken.
+//! An output that commits this Duke to something, such as a vote, an event or the repointing of a replica, is released
+//! only once all earlier state changes are on disk. A crash then cannot make the Duke contradict it. A leader's
+//! commands are released at once, because its own vote is already on disk.
+//!
+//! Monitoring does not wait: connections, PING, `INFO`, queries and the replies to them. A slow disk must not make
+//! peers look silent to this Duke, or this Duke to them.
+//!
+//! Outputs on one connection keep their order, with two exceptions. An independent request such as PING may overtake
+//! waiting ones, and an announcement on which nothing depends may be overtaken.
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -19,55 +22,55 @@ use crate::{
     output::Output,
 };
 
-/// As long as more than so much waits for the disk, nothing is added that will be said again anyway.
+/// While more outputs than this wait for the disk, periodic messages are skipped.
 const BACKLOG_MAX: usize = 256;
-/// Between two looks at that, where others may wait to hear of a new master. When many masters fail at once, it is they that the
-/// disk is busy with.
+/// How soon to check the backlog again when peers may be waiting to learn of a new master. If many masters fail at
+/// once, their changes are what keeps the disk busy.
 pub(crate) const BACKLOG_PAUSE: Duration = Duration::from_millis(20);
 
-/// The outputs that were not taken yet.
+/// The outputs that the driver has not taken yet.
 #[derive(Debug, Default)]
 pub(crate) struct Outbox {
     free: VecDeque<Output>,
-    /// In the order of the sequences that they need.
+    /// Sorted by the sequence number that each needs.
     held: VecDeque<Held>,
-    /// Those of them that keep their place, on each connection that has any.
+    /// For each connection, the held outputs that later ones must not overtake.
     behind: BTreeMap<Connection, Backlog>,
-    /// Clients that wait to be told of a master, each with the sequence that it waits for.
+    /// The clients that wait for a master's address, each with the sequence number that it needs.
     seekers: BTreeMap<ClientId, u64>,
-    /// The newest state, until it is taken: it replaces any older one.
+    /// The newest state, until the driver takes it. It replaces any older one.
     state: Option<String>,
-    /// Of the newest state.
+    /// The sequence number of the newest state.
     sequence: u64,
-    /// Of the newest one that anything has to wait for.
+    /// The sequence number of the newest state that outputs must wait for.
     barrier: u64,
     durable: u64,
-    /// An earlier state is still being written: the newest one is not given yet.
+    /// An earlier state is still being written, so the newest one is withheld.
     writing: bool,
     /// The last attempt to write a state failed.
     failing: bool,
 }
 
-/// What waits for the disk.
+/// An output that waits for the disk.
 #[derive(Debug)]
 struct Held {
-    /// The sequence that must be durable first.
+    /// The sequence number that must be durable first.
     needed: u64,
     output: Output,
-    /// What comes later on the same connection stays behind it.
+    /// Later outputs on the same connection wait behind it.
     keeps_place: bool,
 }
 
-/// What waits on one connection.
+/// The held outputs of one connection.
 #[derive(Debug, Default)]
 struct Backlog {
     count: usize,
-    /// The sequence that the last of it needs.
+    /// The sequence number that the last of them needs.
     needed: u64,
 }
 
 impl Outbox {
-    /// Adds what must wait for the disk, if anything is still to be written.
+    /// Queues an output that must wait until the current state is durable.
     pub(crate) fn hold(&mut self, output: Output) {
         if self.held.is_empty() && self.is_settled() {
             return self.overtake(output);
@@ -75,8 +78,10 @@ impl Outbox {
         self.hold_until(self.barrier, output);
     }
 
-    /// Adds an answer that names a master which is not on disk yet. If the disk fails the client is cut off instead, since it
-    /// might wait for ever: not every library asks another Duke after an error, and all do when they are cut off.
+    /// Queues a reply that names a master which is not on disk yet.
+    ///
+    /// If the disk fails, the client is disconnected instead, because it might wait forever. Not every library tries
+    /// another Duke after an error reply, but all do after a disconnection.
     pub(crate) fn hold_master(&mut self, client: ClientId, reply: Frame) {
         if self.failing {
             return self.cut_off(client);
@@ -90,7 +95,7 @@ impl Outbox {
         self.overtake(Output::Close { client });
     }
 
-    /// Adds what must wait for the disk, and nothing else for it.
+    /// Queues an output that waits for the disk, but does not hold up later ones.
     pub(crate) fn hold_apart(&mut self, output: Output) {
         self.held.push_back(Held {
             needed: self.barrier,
@@ -115,7 +120,8 @@ impl Outbox {
         );
     }
 
-    /// Adds what need not wait, behind what was said on the same connection before, and not for any later state.
+    /// Queues an output that need not wait for the disk. It stays behind earlier outputs on its connection, but waits
+    /// for no later state.
     pub(crate) fn free(&mut self, output: Output) {
         let backlogs = connections(&output).filter_map(|ours| self.behind.get(&ours));
         match backlogs.map(|backlog| backlog.needed).max() {
@@ -124,20 +130,20 @@ impl Outbox {
         }
     }
 
-    /// Adds what may leave before anything that waits, also on the same connection. It cannot come
-    /// between outputs that were added together: those leave together.
+    /// Queues an output ahead of all held ones, even on the same connection. It cannot split outputs that were queued
+    /// together, because those are released together.
     pub(crate) fn overtake(&mut self, output: Output) {
         self.free.push_back(output);
     }
 
-    /// Answers `QUIT`, which promises nothing.
+    /// Answers `QUIT`, which does not depend on the state.
     pub(crate) fn quit(&mut self, client: ClientId) {
         let reply = Frame::ok();
         self.free(Output::Answer { client, reply });
         self.close(client);
     }
 
-    /// Ends a client's connection behind what was said to it, and waits for the disk only if that does.
+    /// Closes a client's connection after its queued replies. Waits for the disk only if they do.
     pub(crate) fn close(&mut self, client: ClientId) {
         let close = Output::Close { client };
         if self.is_owed(client) {
@@ -147,27 +153,28 @@ impl Outbox {
         }
     }
 
-    /// Remembers `state` before anything held from now on leaves; says under which sequence.
+    /// Queues `state` for writing, and returns its sequence number. Outputs that are held from now on wait for it.
     pub(crate) fn persist(&mut self, state: String) -> u64 {
         self.persist_in_background(state);
         self.barrier = self.sequence;
         self.sequence
     }
 
-    /// Remembers a `state` that promises no more than the one before: only the next state waits for it.
+    /// Queues a `state` that makes no new commitment, so that no output waits for it.
     pub(crate) fn persist_in_background(&mut self, state: String) {
         self.sequence = self.sequence.saturating_add(1);
         self.state = Some(state);
     }
 
-    /// Everything up to `sequence` is durable.
+    /// Records that every state up to `sequence` is durable.
     pub(crate) fn acknowledge(&mut self, sequence: u64) {
         self.durable = self.durable.max(sequence.min(self.sequence));
         (self.writing, self.failing) = (false, false);
         self.seekers.retain(|_, needed| *needed > self.durable);
     }
 
-    /// A state could not be written. Returns whether the attempt before it had succeeded.
+    /// Records a failed write, and disconnects the clients that wait for a master's address. Returns whether the
+    /// previous write had succeeded.
     pub(crate) fn fail(&mut self) -> bool {
         self.writing = false;
         let seekers = std::mem::take(&mut self.seekers);
@@ -185,17 +192,17 @@ impl Outbox {
         self.failing
     }
 
-    /// Gives no further state until the disk has answered for the one just taken.
+    /// Withholds further states until the result of the current write is known.
     pub(crate) fn begin_write(&mut self) {
         self.writing = true;
     }
 
-    /// Whether the newest state has this number, and everything before it is durable.
+    /// Whether `sequence` is the newest state, and all earlier ones are durable.
     pub(crate) fn is_last(&self, sequence: u64) -> bool {
         self.sequence == sequence && self.is_durable(sequence.saturating_sub(1))
     }
 
-    /// Takes back every request of these that waits for the disk; says which.
+    /// Withdraws those of `requests` that still wait for the disk, and returns them.
     pub(crate) fn withdraw(&mut self, requests: &BTreeSet<RequestId>) -> BTreeSet<RequestId> {
         let waiting = |output: &Output| {
             let Output::Request { request, .. } = output else {
@@ -208,7 +215,7 @@ impl Outbox {
         outputs.filter_map(waiting).collect()
     }
 
-    /// A client is gone: its answers wait no longer.
+    /// Drops the held replies of a client that has disconnected.
     pub(crate) fn forget(&mut self, client: ClientId) {
         self.seekers.remove(&client);
         if self.is_owed(client) {
@@ -216,7 +223,8 @@ impl Outbox {
         }
     }
 
-    /// These clients are about to be cut off: nothing waits for them any longer, not even what others are to hear, too.
+    /// Drops all held outputs for clients that are about to be disconnected, and removes those clients from held
+    /// events.
     pub(crate) fn forget_all(&mut self, gone: &BTreeSet<ClientId>) {
         self.seekers.retain(|client, _| !gone.contains(client));
         for held in &mut self.held {
@@ -233,7 +241,8 @@ impl Outbox {
         });
     }
 
-    /// Drops what waits for any one of these clients alone. In one pass, since they may be thousands.
+    /// Drops the held outputs whose only recipient is one of these clients. It makes one pass, because there may be
+    /// thousands.
     fn take_back_answers(&mut self, is_meant: impl Fn(ClientId) -> bool) {
         let is_meant = |to: Connection| to.client().is_some_and(&is_meant);
         self.take_back(|output| connections(output).map(is_meant).eq([true]));
@@ -250,28 +259,28 @@ impl Outbox {
         taken
     }
 
-    /// Whether so much waits for the disk that no hello is to be added: it hangs or fails, and nothing need be said twice.
+    /// Whether so many outputs wait for the disk that hellos should be skipped. They are repeated anyway.
     pub(crate) fn is_backed_up(&self) -> bool {
         self.held.len() > BACKLOG_MAX
     }
 
-    /// How much waits for the disk.
+    /// How many outputs wait for the disk.
     pub(crate) fn held(&self) -> usize {
         self.held.len()
     }
 
-    /// Whether something said to a client waits for the disk.
+    /// Whether an output for this client waits for the disk.
     pub(crate) fn is_owed(&self, client: ClientId) -> bool {
         self.behind.contains_key(&Connection::Client(client))
     }
 
-    /// Every client to whom something is said that waits for the disk.
+    /// Every client with an output that waits for the disk.
     pub(crate) fn owed(&self) -> BTreeSet<ClientId> {
         let connections = self.behind.keys().copied();
         connections.filter_map(Connection::client).collect()
     }
 
-    /// Those of them who wait for more than events.
+    /// Like [`Self::owed`], without the clients that wait only for events.
     pub(crate) fn askers(&self) -> BTreeSet<ClientId> {
         let outputs = self.held.iter().map(|held| &held.output);
         let answers = outputs.filter(|output| !matches!(output, Output::Publish { .. }));
@@ -285,12 +294,12 @@ impl Outbox {
         self.durable >= sequence
     }
 
-    /// Whether nothing has to wait for the disk.
+    /// Whether every state that outputs must wait for is durable.
     pub(crate) fn is_settled(&self) -> bool {
         self.is_durable(self.barrier)
     }
 
-    /// Everything up to this sequence is durable.
+    /// The newest sequence number that is durable.
     pub(crate) fn durable(&self) -> u64 {
         self.durable
     }
@@ -320,7 +329,7 @@ impl Outbox {
         Some(output)
     }
 
-    /// What was held for a connection waits no longer.
+    /// Removes a released or withdrawn output from its connections' backlogs.
     fn leave(&mut self, output: &Output) {
         for connection in connections(output) {
             if let Some(Backlog { count, .. }) = self.behind.get_mut(&connection) {
@@ -333,7 +342,7 @@ impl Outbox {
     }
 }
 
-/// Where something is said, and must keep its place.
+/// A connection on which outputs must keep their order.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 enum Connection {
     Client(ClientId),

@@ -1,7 +1,7 @@
-//! sentinel.conf, as the stock sentinels of Redis and Valkey read and rewrite it.
+//! Parses and rewrites `sentinel.conf`, compatibly with the sentinels of Redis and Valkey.
 //!
-//! Decides what every directive means and what is wrong with a line; touches no file. The text is
-//! kept line by line, so that a rewrite changes only the lines the engine owns.
+//! This module interprets and validates the directives, but does no I/O: the caller supplies the text and any included
+//! files. The original lines are kept, so that a rewrite changes only those that the engine owns.
 
 mod bytes;
 pub(crate) mod directive;
@@ -22,55 +22,55 @@ pub use rename::Renames;
 pub use sentinel::{MasterConf, Place, SentinelConf};
 pub use tls::read as read_tls;
 
-/// A line that cannot be obeyed.
+/// An invalid configuration line.
 #[derive(Clone, Debug, Eq, Error, PartialEq)]
 #[error("line {line}: '{text}': {reason}")]
 pub struct ConfError {
-    /// Its number, from 1; those of the command line are counted on.
+    /// The line number, from 1. Command-line directives are numbered after the file's last line.
     pub line: usize,
-    /// The line, without a pass phrase.
+    /// The line, without any TLS passphrase.
     pub text: String,
-    /// What is wrong, in the stock server's words.
+    /// The reason, worded as in Redis Sentinel where that has the same error.
     pub reason: String,
 }
 
-/// A file another one includes.
+/// A file loaded by `include`.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Included {
-    /// Where it is.
+    /// Its path.
     pub path: String,
-    /// What it says.
+    /// Its contents.
     pub text: String,
 }
 
-/// How many files may include one another in a row.
+/// The maximum nesting depth of `include`.
 const INCLUDED_MAX: usize = 16;
 
-/// Reads the files that the argument of an `include` names, or says why they cannot be read.
+/// Reads the files that the argument of an `include` names, or returns why they cannot be read.
 pub type Include<'a> = &'a dyn Fn(&str) -> Result<Vec<Included>, String>;
 
-/// Everything a sentinel.conf says.
+/// A parsed `sentinel.conf`.
 #[derive(Clone, Debug, Default)]
 pub struct Conf {
-    /// The lines.
+    /// The original lines.
     pub document: Document,
-    /// What every server is told: ports, paths, passwords.
+    /// The general server directives, such as ports, paths and passwords.
     pub server: ServerConf,
-    /// What this Duke is told about itself.
+    /// The `sentinel` directives about this Duke itself.
     pub sentinel: SentinelConf,
     /// The monitored masters by name.
     pub masters: BTreeMap<String, MasterConf>,
-    /// Where the file is, for INFO.
+    /// The file's path, for `INFO`.
     pub path: String,
-    /// The running program, for INFO.
+    /// The path of the running program, for `INFO`.
     pub executable: String,
     /// When this process started, in milliseconds since 1970, for `ACL LOG`.
     pub started_unix_ms: u64,
-    /// What the command line said besides, which is owned by this process: `(key, line)`.
+    /// The directives from the command line, as `(key, line)`. A rewrite adds them to the file.
     pub added: Vec<(String, String)>,
 }
 
-/// Whether a configuration is that of a closed group, which the operator writes.
+/// Whether a configuration selects managed mode, with a `duke group` line.
 #[must_use]
 pub fn is_closed(text: &str) -> bool {
     text.lines().any(|line| {
@@ -80,22 +80,22 @@ pub fn is_closed(text: &str) -> bool {
 }
 
 impl Conf {
-    /// Reads the file's text and then `added`, the command line's; no other file.
+    /// Parses the file's text, and then the command-line directives in `added`. `include` is not allowed.
     ///
     /// # Errors
-    /// The first line that cannot be obeyed.
+    /// The first invalid line.
     pub fn read(text: &str, added: &[String]) -> Result<Self, ConfError> {
         let nothing = |_: &str| Err("no file can be included here".to_owned());
         Self::read_including(text, added, &nothing)
     }
 
-    /// The same with the files it includes, each obeyed where it is named.
+    /// Like [`Self::read`], but expands each `include` in place.
     ///
-    /// `sentinel` directives are obeyed in stock's order, wherever they stand: what is said of the
-    /// sentinel itself, then the masters, then what is said of these.
+    /// As in Redis Sentinel, `sentinel` directives are applied in three passes, wherever they appear: the sentinel's
+    /// own options, then `monitor`, then the masters' options.
     ///
     /// # Errors
-    /// The first line that cannot be obeyed.
+    /// The first invalid line.
     pub fn read_including(
         text: &str,
         added: &[String],
@@ -134,7 +134,7 @@ impl Conf {
             }
         }
         if let Some(line) = declared.filter(|_| conf.server.aclfile.is_some()) {
-            // As stock: one of the two would be forgotten some day.
+            // Redis Sentinel rejects this too, because one of the two sources would eventually be overlooked.
             let reason = "define users either in the aclfile or in this file, not in both";
             return Err(line.wrong(reason.to_owned()));
         }
@@ -146,10 +146,10 @@ impl Conf {
         Ok(conf)
     }
 
-    /// Takes the users of an `aclfile`'s text: lines `user <name> <rule> …`, comments and nothing else.
+    /// Adds the users from an `aclfile`, which may contain only comments and lines of the form `user <name> <rule> …`.
     ///
     /// # Errors
-    /// The first line that names no user or breaks the rules' grammar.
+    /// The first line that names no user or has an invalid rule.
     pub fn read_users(&mut self, text: &str) -> Result<(), ConfError> {
         for (index, raw) in text.lines().enumerate() {
             let Some(line) = Line::read(index.saturating_add(1), raw, None)? else {
@@ -165,7 +165,7 @@ impl Conf {
         Ok(())
     }
 
-    /// Changes one option of this Duke while it runs, as its directive in the file would.
+    /// Changes one of this Duke's own options at runtime, as its directive in the file would.
     pub(crate) fn set(&mut self, option: &str, value: &str) {
         let obeyed = match option {
             "loglevel" => directive::obey(&mut self.server, &[option, value].map(str::to_owned)),
@@ -174,12 +174,12 @@ impl Conf {
         debug_assert!(obeyed.is_ok(), "the caller checks the value of {option}");
     }
 
-    /// Hands over the masters: the engine keeps them from then on.
+    /// Moves the masters out, for the engine to own.
     pub(crate) fn take_masters(&mut self) -> BTreeMap<String, MasterConf> {
         std::mem::take(&mut self.masters)
     }
 
-    /// Files that must be there and executable, each with the error if they are not.
+    /// The scripts that must exist and be executable, each with the error to report otherwise.
     #[must_use]
     pub fn scripts(&self) -> Vec<(&str, &'static str)> {
         let named = |path: &'_ String| !path.is_empty();
@@ -200,8 +200,8 @@ impl Conf {
     }
 }
 
-/// Collects the directives of a text and of what it includes, in order. `file` is where it stands, if that
-/// is not the file itself.
+/// Collects the directives of a text and of the files that it includes, in order. `file` is the text's path, unless it
+/// is the main file.
 fn gather(
     lines: &mut Vec<Line>,
     text: &str,
@@ -214,7 +214,7 @@ fn gather(
             continue;
         };
         if line.name(0) != "include" {
-            // It would stand in the file that is rewritten, too, and be a second one at the next start.
+            // A rewrite would add it to the main file too, which would make it a duplicate at the next start.
             if file.is_some() && line.name(0) == "sentinel" && line.name(1) == "monitor" {
                 let reason =
                     "a master must be named in the file that Duke rewrites, not in one it includes";
@@ -229,7 +229,7 @@ fn gather(
         if depth >= INCLUDED_MAX {
             return Err(line.wrong("circular include".to_owned()));
         }
-        // Redis enters a folder at the line that names it.
+        // Redis changes its working directory as soon as it reads a `dir` line.
         let dirs = lines.iter().filter(|line| line.name(0) == "dir");
         let folder: PathBuf = dirs.filter_map(|line| line.words.get(1)).collect();
         let wanted = folder.join(wanted).display().to_string();
@@ -244,7 +244,7 @@ fn gather(
 /// One directive.
 struct Line {
     number: usize,
-    /// The file it stands in, if that is not the one Duke was started with.
+    /// The included file that contains it, or `None` for the main file.
     file: Option<String>,
     text: String,
     words: Vec<String>,
@@ -292,7 +292,7 @@ impl Line {
     }
 }
 
-/// An address as it was announced, if it is one.
+/// Parses a host as an IP address. `None` for a hostname.
 #[must_use]
 pub fn ip(host: &str) -> Option<IpAddr> {
     host.parse().ok()

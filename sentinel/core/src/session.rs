@@ -1,6 +1,7 @@
-//! Clients of either kind of group: what each says of itself, and what every Duke answers alike.
+//! The client state and commands that managed and standalone mode share: `HELLO`, client names and subscriptions.
 //!
-//! What somebody may do is its group's own affair.
+//! Replies follow Redis Sentinel, so that existing client libraries work. Each mode does its own authentication and
+//! permission checks.
 
 pub(crate) mod holdings;
 pub(crate) mod question;
@@ -17,23 +18,23 @@ use crate::{
     words::{Words, shortened},
 };
 
-/// The version of Sentinel whose behaviour is matched; clients switch features by it.
+/// The Redis Sentinel version that Duke reports. Clients enable features by it.
 pub(crate) const VERSION: &str = "7.2.0";
-/// Redis, to whoever gives a wrong password.
+/// Redis's error for a wrong password.
 pub(crate) const WRONG_PASSWORD: &str =
     "WRONGPASS invalid username-password pair or user is disabled.";
-/// Redis, to whoever gives a password alone where none is asked for.
+/// Redis's error for `AUTH password` when no password is configured.
 pub(crate) const NO_PASSWORD: &str = "ERR AUTH <password> called without any password configured for the default user. \
                                       Are you sure your configuration is correct?";
-/// The longest name a client may give itself, in bytes.
+/// The maximum length of a client name, in bytes.
 const NAME_BYTES_MAX: usize = 256;
 
-/// What a client says of itself: its name, its protocol, its subscriptions.
+/// A client's address, name, protocol version and subscriptions.
 #[derive(Debug)]
 pub(crate) struct ClientInfo {
     pub(crate) address: SocketAddr,
     pub(crate) name: String,
-    /// It speaks RESP3.
+    /// The client uses RESP3.
     typed: bool,
     pub(crate) subscriptions: Subscriptions,
 }
@@ -48,12 +49,12 @@ impl ClientInfo {
         }
     }
 
-    /// Whether it may only listen now: in RESP2 replies could not be told from messages.
+    /// Whether the client is in RESP2's subscribed mode, where ordinary replies could not be told from messages.
     pub(crate) fn only_listens(&self) -> bool {
         self.subscriptions.count() > 0 && !self.typed
     }
 
-    /// What it is answered if it may not give this command because it only listens.
+    /// The error for a command that subscribed mode does not allow, if that applies.
     pub(crate) fn refuse_listener(&self, command: &str) -> Option<Frame> {
         let may = subscription::is_command(command) || matches!(command, "ping" | "quit");
         (self.only_listens() && !may).then(|| {
@@ -64,12 +65,12 @@ impl ClientInfo {
         })
     }
 
-    /// `HELLO` switches it to this version of the protocol.
+    /// Sets the protocol version, for `HELLO`.
     pub(crate) fn speak(&mut self, protocol: Protocol) {
         self.typed = protocol == Protocol::Resp3;
     }
 
-    /// The version of the protocol that it speaks.
+    /// The client's RESP version.
     pub(crate) fn dialect(&self) -> i64 {
         if self.typed { 3 } else { 2 }
     }
@@ -83,7 +84,7 @@ impl ClientInfo {
         }
     }
 
-    /// `CLIENT SETNAME name`: the refusal if that is no name.
+    /// `CLIENT SETNAME name`. Returns an error reply if the name is invalid.
     pub(crate) fn set_name(&mut self, name: &str) -> Option<Frame> {
         if !is_name(name) {
             return Some(Frame::error(
@@ -94,7 +95,7 @@ impl ClientInfo {
         None
     }
 
-    /// The answer to `HELLO`.
+    /// The reply to `HELLO`.
     pub(crate) fn greeting(&self, client: ClientId) -> Frame {
         let pair = |key: &'static str, value: Frame| (Frame::bulk(key), value);
         Frame::Map(vec![
@@ -108,22 +109,24 @@ impl ClientInfo {
     }
 }
 
-/// Whether a client, or its library, may be called so.
+/// Whether this is a valid client or library name.
 pub(crate) fn is_name(name: &str) -> bool {
     name.len() <= NAME_BYTES_MAX && name.bytes().all(|byte| byte.is_ascii_graphic())
 }
 
-/// What `HELLO` may say besides the protocol's version.
+/// An option of `HELLO`.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Introduction<'a> {
     /// A user and its password.
     LogIn(&'a str, &'a Bytes),
-    /// The name that the client wants to have.
+    /// The client's new name.
     Name(&'a str),
 }
 
-/// Reads `HELLO [version [AUTH user password] [SETNAME name]]` from left to right, and gives the protocol that is asked
-/// for. `obey` gives the refusal if something cannot be done: that, or what is wrong with a word, is the error.
+/// Parses `HELLO [version [AUTH user password] [SETNAME name]]`, and returns the requested protocol.
+///
+/// `obey` applies each option from left to right, and may return an error reply. Parsing stops at that or at a syntax
+/// error.
 pub(crate) fn read_hello<'a>(
     words: Words<'a>,
     mut obey: impl FnMut(Introduction<'a>) -> Option<Frame>,

@@ -1,15 +1,16 @@
-//! The words of a command, the refusals all commands share, and the one command that is the same everywhere.
+//! Helpers for handling client commands in both modes: access to a command's arguments, Redis's standard error replies,
+//! and `PING`.
 
 use std::fmt::Write as _;
 
 use duke_resp::{Bytes, Frame};
 
-/// A command's words, with the checks all commands share.
+/// A command's name and arguments.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Words<'a>(pub(crate) &'a [Bytes]);
 
 impl<'a> Words<'a> {
-    /// The word at `index` as text, empty if there is none or it is no text.
+    /// The word at `index` as text. Empty if it is missing or not UTF-8.
     pub(crate) fn text(self, index: usize) -> &'a str {
         self.0
             .get(index)
@@ -17,7 +18,7 @@ impl<'a> Words<'a> {
             .unwrap_or_default()
     }
 
-    /// The word itself, whatever it is made of.
+    /// The raw word at `index`. Empty if it is missing.
     pub(crate) fn bytes(self, index: usize) -> &'a [u8] {
         self.0.get(index).map(Bytes::as_ref).unwrap_or_default()
     }
@@ -27,12 +28,12 @@ impl<'a> Words<'a> {
         self.text(index).to_ascii_lowercase()
     }
 
-    /// Whether the word at `index` is this name, in either case.
+    /// Whether the word at `index` is `name`, ignoring case.
     pub(crate) fn is(self, index: usize, name: &str) -> bool {
         self.bytes(index).eq_ignore_ascii_case(name.as_bytes())
     }
 
-    /// Whether it is one of these.
+    /// Whether the word at `index` is one of `names`, ignoring case.
     pub(crate) fn is_among(self, index: usize, names: &[&str]) -> bool {
         names.iter().any(|name| self.is(index, name))
     }
@@ -55,14 +56,14 @@ pub(crate) fn wrong_arity(command: &str) -> Frame {
     ))
 }
 
-/// `-NOPERM`: the client is not who may do this.
+/// `-NOPERM`: the client may not run this command.
 pub(crate) fn no_permission(command: &str) -> Frame {
     Frame::error(format!(
         "NOPERM this user has no permissions to run the '{command}' command"
     ))
 }
 
-/// At most 128 characters of something a client said, on one line.
+/// Shortens untrusted text to 128 characters, and replaces control characters with spaces.
 pub(crate) fn shortened(text: &str) -> String {
     text.chars()
         .take(128)
@@ -70,7 +71,7 @@ pub(crate) fn shortened(text: &str) -> String {
         .collect()
 }
 
-/// `PING [message]`, as it is answered to somebody who subscribed in RESP2, and to everybody else.
+/// The reply to `PING [message]`, which has a different form in RESP2's subscribed mode.
 pub(crate) fn ping(words: Words<'_>, subscribed: bool) -> Frame {
     let message = words.0.get(1).cloned();
     if subscribed {
@@ -82,7 +83,7 @@ pub(crate) fn ping(words: Words<'_>, subscribed: bool) -> Frame {
     message.map_or_else(|| Frame::simple("PONG"), Frame::Bulk)
 }
 
-/// Sentinel's answer to a command it does not have, with the arguments and a trailing space.
+/// Redis Sentinel's error for an unknown command, with the arguments and a trailing space.
 pub(crate) fn unknown(words: Words<'_>) -> Frame {
     let mut arguments = String::new();
     for index in 1..words.len() {
@@ -112,17 +113,17 @@ pub(crate) fn wrong_sub_arity(words: Words<'_>) -> Frame {
     wrong_arity(&format!("{}|{}", words.lower(0), words.lower(1)))
 }
 
-/// Lines of HELP.
+/// A `HELP` reply, with one element per line.
 pub(crate) fn lines(text: &'static str) -> Frame {
     Frame::Array(text.lines().map(Frame::simple).collect())
 }
 
-/// Whether this is a command by which a Duke or an agent proves who it is.
+/// Whether this is `DUKE CHALLENGE` or `DUKE PROVE`, with which Dukes and agents authenticate.
 pub(crate) fn introduces(words: Words<'_>) -> bool {
     words.is(0, "duke") && words.is_among(1, &["challenge", "prove"])
 }
 
-/// A switch as Redis writes it.
+/// A boolean in the syntax of Redis's configuration.
 pub(crate) fn yes_no(value: bool) -> &'static str {
     if value { "yes" } else { "no" }
 }

@@ -1,5 +1,6 @@
-//! The table of commands: names, subcommands, how many words each takes; and `COMMAND`, which tells
-//! of it.
+//! The table of a sentinel's commands and subcommands, with their arity and ACL categories.
+//!
+//! It is used to validate requests, to evaluate ACL rules, and to answer `COMMAND`.
 
 use duke_resp::Frame;
 
@@ -11,9 +12,9 @@ pub(crate) struct Command {
     name: &'static str,
     /// Empty for the command itself.
     sub: &'static str,
-    /// Words with all names included: exactly so many, or at least so many if negative.
+    /// The number of words, including the command's name. A negative value is a minimum.
     arity: i64,
-    /// Where the server puts it.
+    /// The ACL categories, as in Redis.
     categories: &'static [&'static str],
 }
 
@@ -48,7 +49,7 @@ impl Command {
     }
 }
 
-/// Every category the server has.
+/// Every ACL category of Redis.
 pub(crate) const CATEGORIES: &[&str] = &[
     "keyspace",
     "read",
@@ -83,7 +84,7 @@ const PUBSUB: &[&str] = &["pubsub", "slow"];
 const PUBSUB_FAST: &[&str] = &["pubsub", "fast"];
 const SLOW: &[&str] = &["slow"];
 
-/// All there are, in alphabetical order; subcommands behind their container.
+/// All commands, sorted for binary search. Subcommands follow their container.
 #[rustfmt::skip]
 const COMMANDS: &[Command] = &[
     Command::new("acl", "", -2, SLOW),
@@ -170,19 +171,19 @@ fn find(name: &str, sub: &str) -> Option<&'static Command> {
     at.ok().and_then(|at| COMMANDS.get(at))
 }
 
-/// By a name as `COMMAND LIST` has it.
+/// Finds a command by its name in `COMMAND LIST`.
 fn by_full_name(name: &str) -> Option<&'static Command> {
     let (name, sub) = name.split_once('|').unwrap_or((name, ""));
     find(name, sub)
 }
 
-/// Where the server puts a command, or a subcommand if it has such.
+/// The ACL categories of a subcommand, or of the command if it has no such subcommand.
 pub(crate) fn categories(name: &str, sub: &str) -> &'static [&'static str] {
     let found = find(name, sub).or_else(|| find(name, ""));
     found.map_or(&[], |command| command.categories)
 }
 
-/// The names of everything in a category.
+/// The names of all commands in a category.
 pub(crate) fn within(category: &str) -> Vec<String> {
     let there = COMMANDS
         .iter()
@@ -207,7 +208,7 @@ fn fits(arity: i64, words: usize) -> bool {
     }
 }
 
-/// What is wrong with the number of words or the subcommand, if anything.
+/// The error for a wrong number of arguments or an unknown subcommand, if any.
 pub(crate) fn fault(words: Words<'_>) -> Option<Frame> {
     let name = words.lower(0);
     let command = find(&name, "")?;
@@ -268,7 +269,7 @@ fn list(words: Words<'_>) -> Frame {
     Frame::Array(names.into_iter().map(Frame::bulk).collect())
 }
 
-/// When and how a command may be used, in the server's words.
+/// The command's flags in `COMMAND INFO`, as in Redis.
 fn flags(command: &Command) -> &'static [&'static str] {
     let admin = command.categories.contains(&"admin");
     match (command.name, command.sub) {
@@ -304,7 +305,7 @@ fn flags(command: &Command) -> &'static [&'static str] {
     }
 }
 
-/// What clients that send one command to many servers are to know.
+/// The command's tips, for clients that send one command to many servers.
 fn tips(command: &Command) -> &'static [&'static str] {
     match (command.name, command.sub) {
         ("acl", "deluser" | "save" | "setuser") | ("client", "setinfo" | "setname") => {

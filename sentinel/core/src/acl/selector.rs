@@ -1,19 +1,21 @@
-//! One set of permissions: commands, channels, and keys, which a sentinel has none of. A user has one
-//! of its own and may have more; what any of them allows is allowed.
+//! An ACL selector: one set of permissions for commands, channels and keys.
+//!
+//! A user has a root selector and may have more. A request is allowed if any one of them allows it. A sentinel has no
+//! keys, so key patterns are only stored and listed.
 
 use duke_resp::glob::matches;
 
 use crate::acl::catalogue::{CATEGORIES, categories};
 
-/// What one set of rules allows.
+/// The permissions from one set of rules.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(crate) struct Selector {
-    /// Kept for what they are.
+    /// Stored, but never enforced.
     pub(crate) keys: Vec<String>,
     pub(crate) channels: Vec<String>,
-    /// Valkey 9.1's rule for a server's databases, unless all are allowed; kept for what it is.
+    /// Valkey 9.1's database rule, unless all databases are allowed. Stored, but never enforced.
     databases: Option<String>,
-    /// What was said of commands, the last word counts: `+@all`, `-client|kill`, …
+    /// The command rules in order, such as `+@all` or `-client|kill`. The last matching rule wins.
     pub(crate) commands: Vec<String>,
 }
 
@@ -36,7 +38,7 @@ impl Selector {
         }
     }
 
-    /// Reads the inside of a rule in parentheses.
+    /// Parses the rules between a selector's parentheses.
     pub(crate) fn read(rules: &str) -> Result<Self, &'static str> {
         let mut selector = Self::nothing();
         for rule in rules.split(' ').filter(|rule| !rule.is_empty()) {
@@ -104,7 +106,7 @@ impl Selector {
         allowed
     }
 
-    /// Whether it allows to publish to or listen on a channel.
+    /// Whether the selector allows publishing or subscribing to a channel.
     pub(crate) fn may_hear(&self, channel: &[u8], is_pattern: bool) -> bool {
         self.channels.iter().any(|rule| {
             let pattern = rule.get(1..).unwrap_or_default().as_bytes();
@@ -160,7 +162,7 @@ fn add_pattern(
     Ok(())
 }
 
-/// Reads `RW~pattern`, as it stands behind a `%`.
+/// Parses the `RW~pattern` that follows a `%`.
 fn key_pattern(rest: &str) -> Result<String, &'static str> {
     let (flags, pattern) = rest.split_once('~').ok_or("Syntax error")?;
     let flags = flags.to_ascii_uppercase();
@@ -171,7 +173,7 @@ fn key_pattern(rest: &str) -> Result<String, &'static str> {
     }
 }
 
-/// Whether a rule reads like `db=0,1`.
+/// Whether a rule has the form `db=0,1`.
 fn is_databases(rule: &str) -> bool {
     let numbers = rule.strip_prefix("db=");
     numbers.is_some_and(|all| all.split(',').all(|one| one.parse::<u32>().is_ok()))
@@ -185,7 +187,7 @@ fn is_command(name: &str) -> bool {
     if let Some(category) = name.strip_prefix('@') {
         return CATEGORIES.contains(&category);
     }
-    // Rules about commands that only data servers have are common in shared files; they are kept.
+    // Shared ACL files often name commands that only data servers have, so unknown commands are accepted.
     !name.is_empty()
         && name
             .bytes()

@@ -1,4 +1,4 @@
-//! One user: its passwords and what it may do.
+//! An ACL user: its passwords and permissions, and the `ACL SETUSER` rules that change them.
 
 use duke_resp::Bytes;
 
@@ -13,14 +13,14 @@ pub(crate) struct User {
     pub(crate) sanitizes: bool,
     /// SHA-256, in hexadecimal digits.
     pub(crate) passwords: Vec<String>,
-    /// What it may do.
+    /// The root selector.
     pub(crate) own: Selector,
-    /// What it may do besides.
+    /// Additional selectors.
     pub(crate) others: Vec<Selector>,
 }
 
 impl User {
-    /// One who may do nothing, as every user begins.
+    /// A disabled user without permissions, which is how every new user starts.
     pub(crate) fn nobody() -> Self {
         Self {
             enabled: false,
@@ -32,7 +32,7 @@ impl User {
         }
     }
 
-    /// One who may do everything without a password.
+    /// A user with all permissions and no password.
     pub(crate) fn everything() -> Self {
         Self {
             enabled: true,
@@ -42,7 +42,7 @@ impl User {
         }
     }
 
-    /// A name and its rules, as a configuration's line has them.
+    /// Parses a name and its rules from a `user` line.
     pub(crate) fn read(words: &[String]) -> Result<(String, Self), &'static str> {
         let (name, rules) = words.split_first().ok_or("Syntax error")?;
         let mut user = Self::nobody();
@@ -52,7 +52,7 @@ impl User {
         Ok((name.clone(), user))
     }
 
-    /// It has this password and no other.
+    /// Makes this the user's only password.
     pub(crate) fn require(&mut self, password: &str) {
         self.nopass = false;
         self.passwords = vec![digest(password)];
@@ -121,8 +121,8 @@ impl User {
             .any(|selector| selector.may(command, subcommand))
     }
 
-    /// The channel that keeps this user from a command about `channels`, if one does: one selector must permit
-    /// the command and all of them.
+    /// A channel for which this user may not run `command`, if any. A single selector must permit the command and all
+    /// `channels`.
     pub(crate) fn refused_channel<'a>(
         &self,
         command: &str,
@@ -138,7 +138,7 @@ impl User {
         refused.and_then(|refused| refused.first().copied())
     }
 
-    /// The rules as `ACL LIST` shows them; a selector is one of them.
+    /// The rules as `ACL LIST` shows them. Each additional selector is one item.
     pub(crate) fn rules(&self) -> Vec<String> {
         let mut rules = vec![if self.enabled { "on" } else { "off" }.to_owned()];
         if self.nopass {
@@ -159,8 +159,7 @@ impl User {
     }
 }
 
-/// Puts together what stands between parentheses, since it comes as several words. The error is the
-/// word that opens a pair which is never closed.
+/// Joins the words between parentheses into one rule. The error is the word with an unmatched opening parenthesis.
 pub(crate) fn merged(words: &[String]) -> Result<Vec<String>, String> {
     let mut all = Vec::new();
     let mut open: Option<String> = None;

@@ -1,17 +1,17 @@
-//! Identities of what the shell and the engine talk about.
+//! Identifiers for the connections, requests and scripts that the engine's inputs and outputs refer to.
 
-/// A client's connection; numbered by the shell, never used twice.
+/// A client connection. The driver assigns the number and never reuses it.
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub struct ClientId(pub u64);
 
-/// An outgoing connection; numbered by the engine, never used twice.
+/// An outgoing connection. The engine assigns the number and never reuses it.
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub struct LinkId(pub u64);
 
-/// A command sent on a link; numbered by the engine, never used twice.
+/// A command sent on an outgoing connection. The engine assigns the number and never reuses it.
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub struct RequestId(pub u64);
 
-/// A run of a script; numbered by the engine, never used twice.
+/// One run of a script. The engine assigns the number and never reuses it.
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub struct ScriptId(pub u64);

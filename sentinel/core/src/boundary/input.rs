@@ -1,4 +1,6 @@
-//! Everything that can happen to a Duke, by where it comes from.
+//! The engine's inputs, grouped by source: clients, the disk, background tasks and outgoing connections.
+//!
+//! Apart from the time, these are all that a running engine learns about the outside world.
 
 use std::{
     net::{IpAddr, SocketAddr},
@@ -11,148 +13,145 @@ use crate::id::{ClientId, LinkId, RequestId, ScriptId};
 use crate::secret::Secrets;
 use crate::time::Time;
 
-/// One thing that happened.
+/// An event for the engine to handle.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Input {
-    /// To a client's connection.
+    /// An event on a client connection.
     Client(ClientId, ClientInput),
-    /// To the memory of this Duke.
+    /// The result of writing this Duke's state.
     Disk(DiskInput),
-    /// To something the driver does on the side.
+    /// The result of a background task.
     Errand(ErrandInput),
-    /// To a connection this Duke opened.
+    /// An event on an outgoing connection.
     Link(LinkId, LinkInput),
 }
 
-/// What a client did.
+/// An event on a client connection.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum ClientInput {
-    /// It sent a command, which has at least one word.
+    /// The client sent a command, which has at least one word.
     Asked(Vec<Bytes>),
-    /// It connected, from this address.
+    /// The client connected from this address.
     Joined(SocketAddr),
-    /// It connected with TLS, from this address, and its certificate names these users, at least one.
+    /// The client connected with TLS from this address, and its certificate names these users, at least one.
     JoinedAs(SocketAddr, Vec<String>),
-    /// It connected to the external port of a closed group.
+    /// The client connected to the external port, in managed mode.
     JoinedExternally {
         /// The client's address.
         address: SocketAddr,
         /// Whether it uses TLS.
         secured: bool,
     },
-    /// It connected with TLS, from this address.
+    /// The client connected with TLS from this address.
     JoinedSecurely(SocketAddr),
-    /// It is gone.
+    /// The client disconnected.
     Left,
-    /// It has said nothing for as long as it may, or that long again.
+    /// The client has been idle for the configured timeout. Repeats after each further timeout.
     Quiet,
-    /// Questions of it were answered from the directory, after what was said of it last. There are no
-    /// outputs for it.
+    /// The driver has answered requests from its cache since the last input for this client. This causes no output.
     Served {
-        /// How many questions.
+        /// The number of requests.
         count: u64,
-        /// When the last one was.
+        /// The time of the last one.
         at: Time,
     },
 }
 
-/// What became of a state that was to be written.
+/// The result of an [`Output::Persist`](crate::Output::Persist).
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum DiskInput {
-    /// The newest state, of the sequence of an earlier [`Output::Persist`](crate::Output::Persist), could not be
-    /// made durable; it is tried again, and a later [`DiskInput::Persisted`] says when that worked.
+    /// The state with this sequence number could not be made durable. The write is retried, and
+    /// [`DiskInput::Persisted`] follows when one succeeds.
     Failed(u64),
-    /// Everything up to the sequence of an earlier [`Output::Persist`](crate::Output::Persist) is durable.
+    /// Every state up to this sequence number is durable.
     Persisted(u64),
 }
 
-/// What came of something that the driver does on the side: as a rule because it was asked to.
+/// The result of a background task, usually one that the engine requested with an [`Errand`](crate::Errand).
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum ErrandInput {
-    /// Certificates were read, at the start or because their files have changed.
+    /// Certificates were loaded, at startup or because their files have changed.
     CertificatesRead {
-        /// The file of this Duke's own one, by the name that is configured now.
+        /// The configured path of this Duke's own certificate.
         path: String,
-        /// The value of `tls-auth-clients`: whether clients have to show one.
+        /// The value of `tls-auth-clients`: whether clients must present a certificate.
         asks: String,
     },
-    /// Whether a file can be run, as [`Errand::Check`](crate::Errand::Check) asked.
+    /// The result of [`Errand::Check`](crate::Errand::Check).
     Checked {
         /// The file.
         path: String,
         /// Whether it exists and may be executed.
         executable: bool,
     },
-    /// A file's text, as [`Errand::Read`](crate::Errand::Read) asked.
+    /// The result of [`Errand::Read`](crate::Errand::Read).
     FileRead {
         /// The file.
         path: String,
-        /// Its text, or why there is none.
+        /// The file's contents, or the error.
         text: Result<String, String>,
     },
-    /// A file was written, as [`Errand::Write`](crate::Errand::Write) asked.
+    /// The result of [`Errand::Write`](crate::Errand::Write).
     FileWritten {
-        /// Why it was not, if it was not; then the old file stands.
+        /// The error, if the write failed. The old file is then unchanged.
         error: Option<String>,
     },
-    /// Somebody connected, and failed to begin TLS.
+    /// A client's TLS handshake failed.
     HandshakeFailed {
-        /// From where.
+        /// The client's address.
         from: SocketAddr,
-        /// What was wrong, in words for people.
+        /// The error, as text for users.
         error: String,
     },
-    /// How long this process has been running on a processor, as
-    /// [`Errand::Measure`](crate::Errand::Measure) asked.
+    /// This process's CPU time, as requested by [`Errand::Measure`](crate::Errand::Measure).
     Measured {
-        /// Its own work.
+        /// Time in user mode.
         user: Duration,
-        /// The kernel's work for it.
+        /// Time in the kernel.
         system: Duration,
     },
-    /// The address of a host, as [`Errand::Resolve`](crate::Errand::Resolve) asked.
+    /// The result of [`Errand::Resolve`](crate::Errand::Resolve).
     Resolved {
         /// The host's name.
         host: String,
-        /// Its address; none if it has none just now.
+        /// Its address, or `None` if the lookup failed.
         address: Option<IpAddr>,
     },
     /// A script ended.
     ScriptEnded {
-        /// Its number.
+        /// The script.
         script: ScriptId,
-        /// How.
+        /// How it ended.
         end: ScriptEnd,
     },
-    /// A script runs.
+    /// A script has started.
     ScriptStarted {
-        /// Its number.
+        /// The script.
         script: ScriptId,
-        /// Its process.
+        /// Its process ID.
         pid: u32,
     },
-    /// The files of passwords, which the driver reads again now and then, say something else.
-    /// Boxed, because every input is as large as the largest.
+    /// The password files, which are reread periodically, have changed. Boxed to keep all other inputs small.
     SecretsChanged(Box<Secrets>),
 }
 
-/// What happened on a connection that this Duke opened.
+/// An event on an outgoing connection.
 #[derive(Clone, Debug, PartialEq)]
 pub enum LinkInput {
-    /// It ended or never came to be. What was asked on it will not be answered.
+    /// The connection ended or could not be established. Outstanding requests will get no reply.
     Down(LinkError),
-    /// The address this side of it has; said before it stands, if it is known.
+    /// The connection's local address. If it is known, it is reported before [`LinkInput::Up`].
     Local(IpAddr),
-    /// A server said something on a connection that listens: a message with channel and payload, as a rule.
+    /// An unsolicited frame on a subscribed connection, usually a Pub/Sub message.
     Published(Frame),
-    /// The answer to a request.
+    /// The reply to a request.
     Replied {
         /// The request.
         request: RequestId,
-        /// The answer.
+        /// The reply.
         reply: Frame,
     },
-    /// It stands.
+    /// The connection is established.
     Up,
 }
 
@@ -161,7 +160,7 @@ pub enum LinkInput {
 pub enum ScriptEnd {
     /// It exited with this status.
     Exited(i32),
-    /// It was ended by this signal.
+    /// It was killed by this signal.
     Killed(i32),
     /// It could not be started.
     NotStarted,
@@ -172,22 +171,22 @@ pub enum ScriptEnd {
 pub enum LinkError {
     /// The peer closed it.
     Closed,
-    /// Anything else.
+    /// Any other error.
     Other,
     /// The peer does not read what is sent.
     Overflow,
-    /// The peer does not speak the protocol.
+    /// The peer violated the protocol.
     Protocol,
-    /// Nobody listens there.
+    /// Nothing listens at the address.
     Refused,
     /// The peer reset it.
     Reset,
-    /// This process or its host has no file or memory left for a socket, which says nothing of the peer.
+    /// This process or its host is out of file descriptors or memory. This is no evidence about the peer.
     Shortage,
-    /// It took too long.
+    /// It timed out.
     TimedOut,
-    /// There is no way there.
+    /// There is no route to the peer.
     Unreachable,
-    /// The peer speaks no TLS, or proved with its certificate to be somebody else.
+    /// The peer does not use TLS, or its certificate is not accepted.
     Untrusted,
 }

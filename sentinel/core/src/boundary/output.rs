@@ -1,4 +1,7 @@
-//! Everything a Duke can ask the world to do.
+//! The engine's outputs: every action that it can request from its driver.
+//!
+//! The engine does no I/O itself. It releases an output that depends on its state only once that state is durable, so
+//! the driver simply carries out the outputs in order.
 
 use std::net::SocketAddr;
 
@@ -6,147 +9,152 @@ use duke_resp::{Bytes, Frame, Protocol};
 
 use crate::id::{ClientId, LinkId, RequestId, ScriptId};
 
-/// One thing to do. The order matters.
+/// An action for the driver. Outputs must be carried out in order.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Output {
-    /// Say this to a client.
+    /// Send a reply to a client.
     Answer {
         /// The client.
         client: ClientId,
-        /// What to say.
+        /// The reply.
         reply: Frame,
     },
-    /// Close a client's connection once everything said to it has been sent.
+    /// Close a client's connection once its pending output has been sent.
     Close {
         /// The client.
         client: ClientId,
     },
-    /// Open a connection. Ends in `LinkUp` or `LinkDown`.
+    /// Open a connection. Results in [`LinkInput::Up`](crate::LinkInput::Up) or
+    /// [`LinkInput::Down`](crate::LinkInput::Down).
     Connect {
         /// The new connection.
         link: LinkId,
-        /// Where to.
+        /// The peer's address.
         address: SocketAddr,
     },
-    /// Something about this process as a whole.
+    /// An action that affects the whole process.
     Control(Control),
-    /// From now on a client that is trusted, and asks where the master of this name is, may be told this
-    /// without asking the engine; nothing any more if there is no reply. It is what the engine would say.
+    /// Update the cached reply to `SENTINEL GET-MASTER-ADDR-BY-NAME`. The driver may send it to trusted clients without
+    /// calling the engine, which would reply the same.
     Directory {
         /// The master's name.
         name: String,
-        /// What to say.
+        /// The reply, or `None` to remove it from the cache.
         reply: Option<Frame>,
     },
-    /// Close a connection; nothing more is to be heard of it.
+    /// Close an outgoing connection, and report no further events for it.
     Disconnect {
         /// The connection.
         link: LinkId,
     },
-    /// Trust no client any more that was trusted until now.
+    /// Revoke every earlier [`Output::Trust`].
     Distrust,
-    /// Do something beside all this that may take long.
+    /// Start a background task.
     Errand(Errand),
-    /// Open a connection on which nothing will be said, not even a handshake of TLS. Ends in `LinkUp` or `LinkDown`.
+    /// Open a connection only to probe the address, and send nothing, not even a TLS handshake. Its result is reported
+    /// as for [`Output::Connect`].
     Knock {
         /// The new connection.
         link: LinkId,
-        /// Where to.
+        /// The address to probe.
         address: SocketAddr,
     },
-    /// From now on what comes unasked on this connection is wanted, as `Published`.
+    /// From now on, report unsolicited frames on this connection as
+    /// [`LinkInput::Published`](crate::LinkInput::Published).
     Listen {
         /// The connection.
         link: LinkId,
     },
-    /// Make this text durable, replacing what was there, then answer `Persisted`. A state that is
-    /// still to be written when a newer one comes need not be written any more.
+    /// Durably replace the stored state, and then report [`DiskInput::Persisted`](crate::DiskInput::Persisted). A state
+    /// that has not been written yet may be skipped when a newer one arrives.
     Persist {
-        /// Its number, rising.
+        /// The state's sequence number, which increases.
         sequence: u64,
         /// The whole state.
         text: String,
     },
-    /// From now on answer this client in this dialect.
+    /// Encode further replies to this client in this RESP version.
     Protocol {
         /// The client.
         client: ClientId,
-        /// The dialect.
+        /// The RESP version.
         protocol: Protocol,
     },
-    /// Say the same to many clients.
+    /// Send one message to many clients.
     Publish {
         /// The clients, each once.
         clients: Vec<ClientId>,
-        /// What to say.
+        /// The message.
         message: Frame,
     },
     /// Send a command.
     Request {
-        /// On which connection.
+        /// The connection.
         link: LinkId,
-        /// Its number, for the reply.
+        /// Identifies the reply.
         request: RequestId,
         /// The command's words.
         words: Vec<Bytes>,
     },
-    /// Everything this client asked was answered. Until it asks something else of the engine it may be
-    /// answered from the directory, which is reported with [`ClientInput::Served`](crate::ClientInput::Served).
+    /// All of this client's requests have been answered. Until its next request to the engine, the driver may answer it
+    /// from the cache, and reports that with [`ClientInput::Served`](crate::ClientInput::Served).
     Trust {
         /// The client.
         client: ClientId,
     },
 }
 
-/// What concerns this process as a whole.
+/// An action that affects the whole process.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Control {
-    /// End at once with this status: a failure that was ordered to be simulated.
+    /// Exit at once with this status, for `SENTINEL SIMULATE-FAILURE`.
     Crash(u8),
-    /// From now on open connections with TLS, or without. Said by closed groups alone, which begin without.
+    /// Whether to use TLS on new outgoing connections. Only managed mode sends this, and it starts without TLS.
     Encrypt(bool),
-    /// From now on log what is at least this important.
+    /// Set the log level.
     LogLevel(LogLevel),
-    /// Whether this Duke knows its group's past, and so may be counted on.
+    /// Set readiness: whether this Duke has its group's election state.
     Ready(bool),
-    /// End.
+    /// Shut down.
     Shutdown,
 }
 
-/// What may take long and holds up nobody. Each ends in an [`ErrandInput`](crate::ErrandInput).
+/// A task that may be slow, and so runs in the background. Its result arrives as an
+/// [`ErrandInput`](crate::ErrandInput).
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Errand {
-    /// Say whether a file can be run, with [`ErrandInput::Checked`](crate::ErrandInput::Checked).
+    /// Check whether a file is executable, and report [`ErrandInput::Checked`](crate::ErrandInput::Checked).
     Check {
         /// The file.
         path: String,
     },
-    /// End a script's process, whatever it is doing.
+    /// Kill a script's process.
     KillScript {
-        /// Its number.
+        /// The script.
         script: ScriptId,
     },
-    /// Say how much of a processor this process took, with [`ErrandInput::Measured`](crate::ErrandInput::Measured).
+    /// Measure this process's CPU time, and report [`ErrandInput::Measured`](crate::ErrandInput::Measured).
     Measure,
-    /// Say what a file holds, with [`ErrandInput::FileRead`](crate::ErrandInput::FileRead).
+    /// Read a file, and report [`ErrandInput::FileRead`](crate::ErrandInput::FileRead).
     Read {
         /// The file.
         path: String,
     },
-    /// Look a host up and say its address, with [`ErrandInput::Resolved`](crate::ErrandInput::Resolved).
+    /// Resolve a hostname, and report [`ErrandInput::Resolved`](crate::ErrandInput::Resolved).
     Resolve {
-        /// Its name.
+        /// The hostname.
         host: String,
     },
-    /// Run a program without our files; say with [`ErrandInput::ScriptStarted`](crate::ErrandInput::ScriptStarted) when
-    /// it runs, and with [`ErrandInput::ScriptEnded`](crate::ErrandInput::ScriptEnded) when it ended.
+    /// Run a program that inherits none of our file descriptors. Report
+    /// [`ErrandInput::ScriptStarted`](crate::ErrandInput::ScriptStarted) and then
+    /// [`ErrandInput::ScriptEnded`](crate::ErrandInput::ScriptEnded).
     RunScript {
-        /// Its number.
+        /// Identifies this run.
         script: ScriptId,
         /// The program and its arguments.
         words: Vec<String>,
     },
-    /// Replace a file's text as a whole, and say so with [`ErrandInput::FileWritten`](crate::ErrandInput::FileWritten).
+    /// Replace a file's contents, and report [`ErrandInput::FileWritten`](crate::ErrandInput::FileWritten).
     Write {
         /// The file.
         path: String,
@@ -155,7 +163,7 @@ pub enum Errand {
     },
 }
 
-/// How important a line of the log is, in Sentinel's words.
+/// A value of Redis Sentinel's `loglevel`.
 #[derive(Clone, Copy, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]
 pub enum LogLevel {
     /// `debug`
@@ -172,7 +180,7 @@ pub enum LogLevel {
 }
 
 impl LogLevel {
-    /// Reads Sentinel's word for it, in any case.
+    /// Parses a level's name, ignoring case.
     #[must_use]
     pub fn read(word: &str) -> Option<Self> {
         let all = [
@@ -186,7 +194,7 @@ impl LogLevel {
             .find(|level| level.word().eq_ignore_ascii_case(word))
     }
 
-    /// Sentinel's word for it.
+    /// The level's name.
     #[must_use]
     pub const fn word(self) -> &'static str {
         match self {

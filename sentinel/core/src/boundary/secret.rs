@@ -1,4 +1,4 @@
-//! The passwords a Duke needs; never printed.
+//! The passwords of a Duke in managed mode. Their `Debug` output omits them, so that they cannot reach a log.
 
 use std::{
     collections::BTreeSet,
@@ -7,24 +7,25 @@ use std::{
 
 use sha2::{Digest as _, Sha256};
 
-/// Passwords of a closed group. Each may be several, one a line: all of them are valid, and the first is tried first.
+/// The passwords of a managed group. Each field may hold several, one per line. All are valid, and the first is tried
+/// first.
 #[derive(Clone, Default, Eq, PartialEq)]
 pub struct Secrets {
-    /// Of user `duke` at the data nodes.
+    /// For the user `duke` on the data servers.
     pub data: String,
-    /// Of user `operator` at this Duke, who may do everything.
+    /// For the user `operator` on this Duke, which may run every command.
     pub admin: String,
-    /// Among Dukes, user `duke`.
+    /// For the user `duke`, with which Dukes authenticate to each other.
     pub peer: String,
-    /// Of user `agent` at this Duke, who may ask for a hand-over; empty if there is no such user.
+    /// For the user `agent` on this Duke, which may request a switchover. Empty if there is no such user.
     pub agent: String,
-    /// Of those who ask for the master: SHA-256 hashes, 64 hexadecimal digits each, after `USER ` unless they are for
-    /// `default`. Anybody may ask if there is no such list, and nobody if it is empty.
+    /// The SHA-256 hashes of client passwords, as 64 hexadecimal digits each. The prefix `USER ` names a user other
+    /// than `default`. `None` admits every client without a password, and an empty set admits none.
     pub clients: Option<BTreeSet<String>>,
 }
 
 impl Secrets {
-    /// What tells these passwords from others, but for those of clients.
+    /// A fingerprint that identifies these passwords, excluding the clients'.
     #[must_use]
     pub fn fingerprint(&self) -> String {
         let Self {
@@ -44,7 +45,7 @@ impl fmt::Debug for Secrets {
     }
 }
 
-/// A password's SHA-256, as ACL rules and lists of clients have it: 64 hexadecimal digits.
+/// A password's SHA-256 hash as 64 hexadecimal digits, the form used in ACL rules and in [`Secrets::clients`].
 pub(crate) fn digest(password: impl AsRef<[u8]>) -> String {
     let digest = Sha256::digest(password);
     digest.iter().fold(String::new(), |mut text, byte| {

@@ -1,4 +1,6 @@
-//! Time as the engine knows it: milliseconds since a beginning the caller chose.
+//! The engine's monotonic time, in milliseconds from an origin that the caller chooses.
+//!
+//! The engine never reads a clock, so tests and the simulator control time completely.
 
 use std::time::Duration;
 
@@ -7,13 +9,13 @@ use std::time::Duration;
 pub struct Time(u64);
 
 impl Time {
-    /// The point `millis` milliseconds after the beginning.
+    /// The time `millis` milliseconds after the origin.
     #[must_use]
     pub const fn from_millis(millis: u64) -> Self {
         Self(millis)
     }
 
-    /// Milliseconds since the beginning.
+    /// Milliseconds since the origin.
     #[must_use]
     pub const fn as_millis(self) -> u64 {
         self.0
@@ -25,22 +27,22 @@ impl Time {
         Self(self.0.saturating_add(millis(wait)))
     }
 
-    /// When something that is done each `period` is done next: at a multiple of it, so that a process wakes once
-    /// for all that is done as often.
+    /// The next multiple of `period`. Aligning periodic work lets the process wake once for all tasks with the same
+    /// period.
     pub(crate) fn beat(self, period: Duration) -> Self {
         let period = millis(period).max(1);
         let beats = self.0.checked_div(period).unwrap_or(0).saturating_add(1);
         Self(beats.saturating_mul(period))
     }
 
-    /// How long it is since `earlier`; zero if that lies ahead.
+    /// The time elapsed since `earlier`, or zero if that is in the future.
     #[must_use]
     pub const fn since(self, earlier: Self) -> Duration {
         Duration::from_millis(self.0.saturating_sub(earlier.0))
     }
 }
 
-/// The first of those that there are.
+/// The earliest of the times that are set.
 pub(crate) fn earliest<const N: usize>(times: [Option<Time>; N]) -> Option<Time> {
     times.iter().flatten().min().copied()
 }

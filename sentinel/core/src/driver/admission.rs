@@ -1,40 +1,42 @@
-//! Who gets a place: strangers may take all but a few, which are kept for the group's own.
+//! Limits the number of client connections, and reserves some slots for other Dukes, agents and the operator.
 //!
-//! Another Duke, an agent or the operator is known by its login only, and that comes after the connection.
-//! So whoever comes when the other places are taken gets one of the reserved ones for the time being, and may do
-//! nothing there but log in. When these run out, too, whoever has most of them without having logged in loses its
-//! oldest one: who keeps connecting takes places from itself.
+//! Ordinary clients must not be able to lock these members out, but a member is recognised only when it authenticates.
+//! Once the ordinary slots are full, a new connection therefore gets a reserved slot, in which it may only
+//! authenticate.
+//!
+//! When the reserved slots are full too, the IP address with the most unauthenticated connections in them loses its
+//! oldest one. A client that keeps connecting thus evicts only itself.
 
 use std::{cmp::Reverse, net::IpAddr};
 
 use crate::id::ClientId;
 
-/// The answer to somebody who asks for a place.
+/// The result of admitting a connection.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Admitted {
-    /// It may do whatever its rights allow.
+    /// It has an ordinary slot.
     Freely,
-    /// It has to log in first; for it this client has to go, if any.
+    /// It has a reserved slot and must authenticate first. The given client, if any, must be evicted for it.
     ToLogIn(Option<ClientId>),
-    /// There is no place.
+    /// No slot is available.
     No,
 }
 
-/// All places.
+/// The connection slots.
 #[derive(Debug)]
 pub(super) struct Admission {
     free: usize,
     reserved: usize,
-    /// Those in reserved places, oldest first.
+    /// The occupied reserved slots, oldest first.
     places: Vec<Place>,
 }
 
-/// Somebody in a reserved place.
+/// A client in a reserved slot.
 #[derive(Debug)]
 struct Place {
     client: ClientId,
     ip: IpAddr,
-    /// It logged in as one of the group.
+    /// It has authenticated as a member of the group.
     proven: bool,
 }
 
@@ -64,7 +66,7 @@ impl Admission {
         Admitted::ToLogIn(evicted)
     }
 
-    /// The oldest one without login of the address that has most of these, once somebody came from `newcomer`.
+    /// The slot to evict: the oldest unauthenticated one of the address that has the most, counting the `newcomer`.
     fn greediest(&self, newcomer: IpAddr) -> Option<usize> {
         let unproven = || self.places.iter().enumerate().filter(|(_, it)| !it.proven);
         let count = |ip: IpAddr| {
@@ -78,20 +80,20 @@ impl Admission {
         most.map(|(index, _)| index)
     }
 
-    /// A client in a reserved place is one of the group, or no more.
+    /// Records whether a client in a reserved slot is authenticated as a member.
     pub(super) fn prove(&mut self, client: ClientId, proven: bool) {
         if let Some(place) = self.places.iter_mut().find(|it| it.client == client) {
             place.proven = proven;
         }
     }
 
-    /// Whether a client has a reserved place and still has to log in.
+    /// Whether a client has a reserved slot and has not authenticated yet.
     pub(super) fn must_log_in(&self, client: ClientId) -> bool {
         let place = self.places.iter().find(|it| it.client == client);
         place.is_some_and(|it| !it.proven)
     }
 
-    /// A client is gone; `free` if its place was none of the reserved ones.
+    /// Releases a client's slot. `free` means that it was an ordinary one.
     pub(super) fn leave(&mut self, client: ClientId, free: bool) {
         if free {
             self.free = self.free.saturating_add(1);

@@ -1,4 +1,6 @@
-//! What a driver is told and what it wants done: plain data, without a socket or a clock in it.
+//! The interface between the driver and the code that does the I/O: [`Event`]s go in, and [`Action`]s come out.
+//!
+//! Both are plain data, so the simulator can stand in for the sockets, the disk and the clock.
 
 use std::net::{IpAddr, SocketAddr};
 
@@ -11,82 +13,82 @@ use crate::{
     words::Words,
 };
 
-/// One thing that happened around the engine.
+/// An I/O event for the driver to handle.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Event {
-    /// A client sent something that is no request: the connection is beyond repair.
+    /// A client violated the protocol, so its connection must be closed.
     Broken {
         /// The client.
         client: ClientId,
-        /// What is wrong.
+        /// The protocol error.
         error: RequestError,
     },
-    /// An [`Errand`] was done, or went on: what it says is for the engine.
+    /// The result or progress of an [`Errand`], which is passed on to the engine.
     Errand(ErrandInput),
-    /// A client that was admitted may be served.
+    /// An admitted client is ready to send requests.
     Joined {
         /// The client.
         client: ClientId,
-        /// Whether it speaks TLS.
+        /// Whether it uses TLS.
         secured: bool,
-        /// The users its certificate names, if these are to log in by it.
+        /// The users that its certificate names, if certificates are used to log in.
         users: Vec<String>,
     },
-    /// A client of the external port that was admitted may be served.
+    /// An admitted client of the external port is ready to send requests.
     JoinedExternally {
         /// The client.
         client: ClientId,
         /// Whether it uses TLS.
         secured: bool,
     },
-    /// A client closed its side, or its connection failed; what it is still owed may be written.
+    /// A client closed its side, or its connection failed. Its pending output may still be written.
     Left {
         /// The client.
         client: ClientId,
     },
-    /// An outgoing connection ended or never came to be.
+    /// An outgoing connection ended or could not be established.
     LinkDown {
         /// The connection.
         link: LinkId,
-        /// Why.
+        /// The reason.
         error: LinkError,
     },
-    /// An outgoing connection stands.
+    /// An outgoing connection is established.
     LinkUp {
         /// The connection.
         link: LinkId,
-        /// Our end of it, if it is known.
+        /// Its local address, if known.
         local: Option<IpAddr>,
     },
-    /// A client has said nothing for as long as it may, or that long again.
+    /// A client has been idle for the configured timeout. Repeats after each further timeout.
     Quiet {
         /// The client.
         client: ClientId,
     },
-    /// Something came on an outgoing connection: an answer, or what was published.
+    /// A reply or a Pub/Sub message arrived on an outgoing connection.
     Received {
         /// The connection.
         link: LinkId,
-        /// What came.
+        /// The reply or message.
         frame: Frame,
     },
-    /// Whole requests of one client in order, none without words, as [`Driver::receive`] gave them.
-    ///
-    /// [`Driver::receive`]: crate::driver::Driver::receive
+    /// Complete, non-empty requests of one client, in order, as returned by
+    /// [`Driver::receive`](crate::driver::Driver::receive).
     Requested {
         /// The client.
         client: ClientId,
         /// The words of each request.
         requests: Vec<Vec<Bytes>>,
     },
-    /// The state with this number is durable.
+    /// The state with this sequence number is durable.
     Saved(u64),
-    /// The state with this number could not be written. It is tried again until a newer one comes.
+    /// The state with this sequence number could not be written. The caller retries until it is given a newer one.
     SaveFailed(u64),
 }
 
 impl Event {
-    /// How much work it is, in small requests: 8 words or 256 bytes count as another one, and so does a long answer.
+    /// The cost of handling the event, in units of one small request. Every 8 words and every 256 bytes add one unit,
+    /// and a long reply adds more.
     #[must_use]
     pub fn weight(&self) -> usize {
         let Self::Requested { requests, .. } = self else {
@@ -100,7 +102,7 @@ impl Event {
     }
 }
 
-/// What a short request costs that has a long answer: a line for each client, or for each command.
+/// The extra cost of a short request whose reply lists every client or every command.
 fn answer_weight(words: Words<'_>) -> usize {
     if words.is(0, "client") && words.is(1, "list") {
         256
@@ -111,47 +113,48 @@ fn answer_weight(words: Words<'_>) -> usize {
     }
 }
 
-/// One thing to do. The order matters.
+/// An I/O action for the caller. Actions must be carried out in order.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Action {
     /// Open a connection. Ends in [`Event::LinkUp`] or [`Event::LinkDown`].
     Connect {
         /// The new connection.
         link: LinkId,
-        /// Where to.
+        /// The peer's address.
         address: SocketAddr,
     },
-    /// Something about this process as a whole.
+    /// An action that affects the whole process.
     Control(Control),
-    /// Reset a connection; nothing more is to be heard of it, and what was not sent on it never is.
+    /// Reset a connection, discard its unsent data, and report no further events for it.
     Disconnect {
         /// The connection.
         link: LinkId,
     },
-    /// Do something beside all this that may take long.
+    /// Start a background task.
     Errand(Errand),
-    /// Write to clients what is ready to be written now; there is more to come.
+    /// Write the clients' pending output now, before more is queued.
     Flush,
-    /// Open a connection on which nothing will be said, not even a handshake of TLS. Ends in [`Event::LinkUp`] or [`Event::LinkDown`].
+    /// Open a connection only to probe the address, and send nothing, not even a TLS handshake. Ends in
+    /// [`Event::LinkUp`] or [`Event::LinkDown`].
     Knock {
         /// The new connection.
         link: LinkId,
-        /// Where to.
+        /// The address to probe.
         address: SocketAddr,
     },
-    /// Send a command. Its answer comes as [`Event::Received`].
+    /// Send a command. Its reply arrives as [`Event::Received`].
     Request {
-        /// On which connection.
+        /// The connection.
         link: LinkId,
-        /// Its number.
+        /// The request's ID.
         request: RequestId,
         /// The command's words.
         words: Vec<Bytes>,
     },
-    /// Make this text durable, replacing what was there; then say so with [`Event::Saved`]. There is never
-    /// more than one to be written, but for one that failed: the newer one takes its place.
+    /// Durably replace the stored state, and then report [`Event::Saved`]. Only one write is outstanding at a time,
+    /// except that a newer state replaces one whose write has failed.
     Save {
-        /// Its number, rising.
+        /// The state's sequence number, which increases.
         sequence: u64,
         /// The whole state.
         text: String,

@@ -1,8 +1,9 @@
-//! Incoming connections: who is served, what each may send at once and how much may pile up for it.
+//! The driver's state for client connections: their slots, buffers and memory use.
 //!
-//! Decides what is answered from the directory and what is left to the engine: a client is answered from there
-//! if the engine trusts it and none of its requests is under way, so that the answer stands where the engine's
-//! would, and reads the same. Knows no command but the one the directory answers, and those that log in.
+//! This module also decides whether a master lookup is answered from the [`Directory`] cache or by the engine. The
+//! cache is used only if the engine trusts the client and none of its requests is outstanding. Replies therefore keep
+//! their order, and are the same as the engine's. Apart from that lookup, only the commands that authenticate are
+//! recognised here.
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -26,53 +27,54 @@ use crate::{
     words::{Words, introduces},
 };
 
-/// Clients that may wait for a turn at their sockets before questions go the long way: by the driver's task,
-/// which looks at the clock and at links first.
+/// When this many clients wait to be written to, lookups bypass the cache. They then go through the driver's task,
+/// which serves timers and outgoing connections first.
 const READY_MAX: usize = 1024;
-/// What whoever gets no place is told. Redis.
+/// Redis's error for a connection beyond the client limit.
 pub(super) const FULL: &str = "ERR max number of clients reached";
 
-/// What came of the bytes a client sent.
+/// The result of processing a client's bytes.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Received {
-    /// Questions were answered. There may be more.
+    /// Requests were answered from the cache. The buffer may hold more.
     Answered,
-    /// This has happened, and is to be handled in its turn. There may be more.
+    /// The caller must queue this event for the driver. The buffer may hold more.
     Event(Event),
-    /// Nothing, before more bytes come.
+    /// More bytes are needed.
     Nothing,
 }
 
-/// Where a client's events wait for their turn. Those of one lane are handled in their order.
+/// The queue in which a client's events wait. Each queue is handled in order.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub enum Lane {
-    /// With everybody's.
+    /// The queue for ordinary clients.
     #[default]
     Public,
-    /// Before everybody's: it has proved that it is another Duke, an agent or the operator of a closed group.
+    /// The priority queue, for authenticated Dukes, agents and the operator in managed mode.
     Members,
 }
 
 /// All clients.
 #[derive(Debug)]
 pub(super) struct Clients {
-    /// Boxed, because keys that only grow leave the nodes of a tree half empty.
+    /// Boxed, because ascending keys leave the nodes of a B-tree half empty.
     known: BTreeMap<ClientId, Box<Client>>,
-    /// The number given last.
+    /// The last client ID assigned.
     last: u64,
     admission: Admission,
-    /// Requests that are not whole yet.
+    /// Memory in incomplete requests.
     unfinished: Holdings,
-    /// Whole ones that wait for a place in a lane, with what came behind them. Whoever idles takes nothing from these.
+    /// Memory in complete requests that wait to be queued, and in the bytes after them. It is counted separately, so
+    /// that idle clients cannot use up its budget.
     waiting: Holdings,
-    /// Answers that sockets do not take.
+    /// Memory in replies that sockets have not accepted.
     unread: Holdings,
     directory: Directory,
-    /// How often trust was taken from everybody.
+    /// How often the engine has revoked all trust.
     distrusted: u64,
-    /// Who was answered from the directory since the engine was told.
+    /// The clients with cached replies that have not been reported to the engine.
     served: Vec<ClientId>,
-    /// Whose sockets are to have a turn, in order.
+    /// The clients that wait to be written to, in order.
     ready: VecDeque<ClientId>,
     buffer_bytes_max: usize,
 }
@@ -81,20 +83,20 @@ pub(super) struct Clients {
 #[derive(Debug)]
 struct Client {
     address: SocketAddr,
-    /// It did not get one of the reserved places.
+    /// It has an ordinary slot, not a reserved one.
     free: bool,
     presence: Presence,
     lane: Lane,
     intake: Intake,
     protocol: Protocol,
     buffer: SendBuffer,
-    /// Requests that were left to the engine.
+    /// The number of requests that were decoded for the engine.
     left: u64,
-    /// How many of them the engine was told of.
+    /// How many of them have been passed to the engine.
     asked: u64,
-    /// When trust was given last: after so many requests, and after so many withdrawals from everybody.
+    /// The values of `asked` and [`Clients::distrusted`] when the engine last trusted this client.
     trusted: Option<(u64, u64)>,
-    /// Questions answered of which the engine was not told, and when the last one was.
+    /// The number of cached replies not yet reported to the engine, and the time of the last one.
     served: Option<(u64, Time)>,
 }
 
@@ -103,9 +105,9 @@ struct Client {
 enum Presence {
     /// Nothing yet.
     Admitted,
-    /// It was told that the client joined.
+    /// The client has joined.
     Joined,
-    /// And that it left, or is about to be.
+    /// The client has left, or that input is queued.
     Left,
 }
 
@@ -126,7 +128,7 @@ impl Clients {
         }
     }
 
-    /// Gives somebody a place, if there is one; with whoever has to go for it.
+    /// Admits a connection if a slot is available. Also returns the client to evict for it, if any.
     pub(super) fn admit(&mut self, address: SocketAddr) -> Option<(ClientId, Option<ClientId>)> {
         let id = ClientId(self.last.saturating_add(1));
         let (free, evicted) = match self.admission.admit(id, address.ip()) {
@@ -152,7 +154,7 @@ impl Clients {
         Some((id, evicted))
     }
 
-    /// What the engine is to hear of a client that may be served.
+    /// Marks an admitted client as joined, and returns the input for the engine.
     pub(super) fn join(
         &mut self,
         id: ClientId,
@@ -185,7 +187,7 @@ impl Clients {
         Some(client.address)
     }
 
-    /// Has a client's connection closed; says what the engine is to hear of it, once.
+    /// Starts to close a client's connection. Returns the input for the engine, at most once.
     pub(super) fn close(&mut self, id: ClientId, end: End) -> Option<Input> {
         let client = self.known.get_mut(&id)?;
         if client.buffer.finish(end) {
@@ -198,7 +200,7 @@ impl Clients {
         client.leave(id)
     }
 
-    /// A client's connection is no more; its place is free.
+    /// Removes a client whose connection is closed, and frees its slot.
     pub(super) fn remove(&mut self, id: ClientId) -> Option<Input> {
         let mut client = self.known.remove(&id)?;
         self.admission.leave(id, client.free);
@@ -208,7 +210,7 @@ impl Clients {
         client.leave(id)
     }
 
-    /// Has all connections closed.
+    /// Closes all connections after their pending output.
     pub(super) fn close_all(&mut self) {
         for (id, client) in &mut self.known {
             if client.buffer.finish(End::Flushed) {
@@ -217,7 +219,7 @@ impl Clients {
         }
     }
 
-    /// Whether the engine may be told of a request now.
+    /// Counts a request, and returns whether to pass it to the engine. Fails if the client must authenticate first.
     pub(super) fn may_ask(&mut self, id: ClientId, words: &[Bytes]) -> Result<bool, Refused> {
         let Some(client) = self.known.get_mut(&id) else {
             return Ok(false);
@@ -232,7 +234,7 @@ impl Clients {
         Ok(true)
     }
 
-    /// The engine has taken a client's request, after which that is one of the group or not.
+    /// Records whether the client is an authenticated member, after the engine has handled one of its requests.
     pub(super) fn prove(&mut self, id: ClientId, proven: bool) {
         let Some(client) = self.known.get_mut(&id) else {
             return;
@@ -240,7 +242,7 @@ impl Clients {
         if !client.free {
             self.admission.prove(id, proven);
         }
-        // Not while requests of it wait in the other lane: its next ones might overtake them.
+        // Change lanes only when none of its requests is queued, or later ones could overtake them.
         if client.asked == client.left {
             client.lane = if proven { Lane::Members } else { Lane::Public };
         }
@@ -252,10 +254,10 @@ impl Clients {
             .map_or(Lane::Public, |client| client.lane)
     }
 
-    // --- what they send ---
+    // --- requests ---
 
-    /// Takes what there is of a client's requests: answers it, or makes one event of it. That counts against the client
-    /// until this is called again.
+    /// Answers the buffered requests from the cache, or decodes them into one event. Their memory counts against the
+    /// client until the next call.
     pub(super) fn receive(&mut self, now: Time, id: ClientId, buffer: &mut BytesMut) -> Received {
         let capacity = buffer.capacity();
         let is_answered = self.answer_here(now, id, buffer);
@@ -275,15 +277,15 @@ impl Clients {
         received
     }
 
-    /// Who has to go because all clients together hold too much, if anybody, after the `active` one has had its turn.
+    /// The client to disconnect if all clients together use too much memory. `active` is the one that was just served.
     pub(super) fn greediest(&self, active: ClientId) -> Option<ClientId> {
         let kinds = [&self.unfinished, &self.waiting, &self.unread];
         kinds.into_iter().find_map(|kind| kind.greediest(active))
     }
 
-    /// Answers the questions in front, if the directory may; false if none was.
+    /// Answers the leading requests from the cache, if that is allowed. Returns whether any was answered.
     fn answer_here(&mut self, now: Time, id: ClientId, buffer: &mut BytesMut) -> bool {
-        // Most of what else comes is seen by its first bytes.
+        // The first bytes rule out most other requests.
         if question(buffer).is_none() || self.ready.len() >= READY_MAX {
             return false;
         }
@@ -312,7 +314,7 @@ impl Clients {
         true
     }
 
-    /// The next client that was answered without the engine, as the engine is to hear of it.
+    /// The next input that reports cached replies to the engine.
     pub(super) fn next_served(&mut self) -> Option<Input> {
         loop {
             let client = self.served.pop()?;
@@ -323,9 +325,9 @@ impl Clients {
         }
     }
 
-    // --- what the engine says ---
+    // --- engine outputs ---
 
-    /// The engine trusts a client of whose requests it has answered all it was told of.
+    /// Allows cached replies for a client, until it sends the engine another request.
     pub(super) fn trust(&mut self, id: ClientId) {
         if let Some(client) = self.known.get_mut(&id)
             && (client.free || !self.admission.must_log_in(id))
@@ -334,17 +336,17 @@ impl Clients {
         }
     }
 
-    /// The engine trusts nobody any more.
+    /// Revokes that permission for all clients.
     pub(super) const fn distrust(&mut self) {
         self.distrusted = self.distrusted.wrapping_add(1);
     }
 
-    /// From now on this is where the master of this name is.
+    /// Updates the cached address of the master `name`.
     pub(super) fn list(&mut self, name: String, reply: Option<&Frame>) {
         self.directory.list(name, reply);
     }
 
-    /// The dialect in which a client is answered from now on.
+    /// Sets the RESP version of a client's replies.
     pub(super) fn speak(&mut self, id: ClientId, protocol: Protocol) {
         if let Some(client) = self.known.get_mut(&id) {
             client.protocol = protocol;
@@ -355,7 +357,7 @@ impl Clients {
         self.append(id, |protocol, buffer| encode(reply, protocol, buffer))
     }
 
-    /// Has something written to a client in its dialect.
+    /// Lets `print` append to a client's output, in that client's RESP version.
     pub(super) fn append(
         &mut self,
         id: ClientId,
@@ -373,13 +375,13 @@ impl Clients {
         Ok(())
     }
 
-    // --- what they are sent ---
+    // --- writing to sockets ---
 
     pub(super) fn is_any_ready(&self) -> bool {
         !self.ready.is_empty()
     }
 
-    /// Gives the next client's socket its turn: `write` says how much of the bytes it took.
+    /// Offers the next client's output to `write`, which returns how many bytes the socket accepted.
     pub(super) fn transmit(
         &mut self,
         write: impl FnOnce(ClientId, &[u8]) -> usize,
@@ -409,7 +411,7 @@ impl Clients {
 }
 
 impl Client {
-    /// Makes one event of its next requests, if any is whole.
+    /// Decodes the next complete requests, if any, into one event.
     fn decode(&mut self, client: ClientId, buffer: &mut BytesMut, is_tight: bool) -> Received {
         match self.intake.decode(buffer, is_tight) {
             Ok(requests) if requests.is_empty() => Received::Nothing,
@@ -422,7 +424,8 @@ impl Client {
         }
     }
 
-    /// What counts against it as unfinished, and as waiting. A member never has to go because strangers have taken the memory.
+    /// The client's bytes in incomplete and in waiting requests. Members are exempt, so that other clients' memory use
+    /// cannot get them disconnected.
     fn held_bytes(&self, received: &Received) -> (usize, usize) {
         let undecoded = self.intake.held_bytes();
         match received {
@@ -436,18 +439,19 @@ impl Client {
         }
     }
 
-    /// It is to leave; says so to the engine if that knows it.
+    /// Marks the client as gone. Returns the input for the engine if the client had joined.
     fn leave(&mut self, client: ClientId) -> Option<Input> {
         let before = std::mem::replace(&mut self.presence, Presence::Left);
         (before == Presence::Joined).then_some(Input::Client(client, ClientInput::Left))
     }
 }
 
-/// A client in a reserved place wanted something before it logged in.
+/// A client in a reserved slot sent a command before authenticating.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) struct Refused;
 
-/// Whether a request may prove who sent it: the operator logs in, Dukes and agents answer a challenge.
+/// Whether a request is part of authentication. The operator sends a password, while Dukes and agents answer a
+/// challenge.
 fn logs_in(words: Words<'_>) -> bool {
     introduces(words) || words.is_among(0, &["auth", "hello"])
 }

@@ -1,6 +1,7 @@
-//! What clients may be answered without asking the engine: where masters are, as the engine last said.
+//! A cache of encoded replies to `SENTINEL GET-MASTER-ADDR-BY-NAME`, the request that clients send most.
 //!
-//! Decides which requests these are. Whom the engine trusts to be answered so is each client's own affair.
+//! The engine keeps the cache current, and the driver answers from it without calling the engine. Whether a client may
+//! be answered this way is decided in [`super::clients`].
 
 use std::collections::BTreeMap;
 
@@ -8,17 +9,17 @@ use duke_resp::{Buf as _, Bytes, BytesMut, Frame, Protocol, encode, peek};
 
 use crate::question::asked_master;
 
-/// Questions of one client that are answered before others have their turn.
+/// How many of one client's requests are answered before other clients are served.
 const QUESTIONS_MAX: u64 = 64;
 
-/// Everything that may be answered so.
+/// The cached replies.
 #[derive(Debug, Default)]
 pub(super) struct Directory {
-    /// By masters' names.
+    /// By master name.
     answers: BTreeMap<Bytes, Answer>,
 }
 
-/// One answer, in both dialects.
+/// One reply, encoded in both RESP versions.
 #[derive(Debug)]
 struct Answer {
     resp2: Bytes,
@@ -35,7 +36,7 @@ impl Answer {
 }
 
 impl Directory {
-    /// From now on this is where the master of this name is; it is left to the engine if there is no reply.
+    /// Sets the reply for the master `name`. `None` leaves its lookups to the engine.
     pub(super) fn list(&mut self, name: String, reply: Option<&Frame>) {
         let name = Bytes::from(name);
         let Some(reply) = reply else {
@@ -54,8 +55,7 @@ impl Directory {
         self.answers.insert(name, answer);
     }
 
-    /// Answers the questions in front of `requests`, as far as they are listed and it is one client's turn;
-    /// says how many.
+    /// Answers the leading `requests` that are cached, up to [`QUESTIONS_MAX`]. Returns how many it answered.
     pub(super) fn answer(
         &self,
         protocol: Protocol,
@@ -75,7 +75,7 @@ impl Directory {
     }
 }
 
-/// The name asked for by the request in front, and the length of that, if it is this question.
+/// If the first request is a master lookup, returns the master's name and the request's length in bytes.
 pub(super) fn question(requests: &[u8]) -> Option<(&[u8], usize)> {
     let (words, length) = peek(requests)?;
     Some((asked_master(words)?, length))

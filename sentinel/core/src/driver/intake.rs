@@ -1,19 +1,19 @@
-//! One client's requests on their way from its socket to the engine, and the memory that they take meanwhile.
+//! Decodes one client's requests in batches, and tracks the memory that its undecoded bytes occupy.
 
 use duke_resp::{Bytes, BytesMut, RequestDecoder, RequestError, RequestLimit};
 
-/// Requests of one client that are handed on at once. Nothing else is done in between.
+/// The most requests of one client in a batch. No other work is done during a batch.
 const BATCH: usize = 16;
-/// No client library sends more than so many bytes when it connects.
+/// No client library sends more bytes than this when it connects.
 const GREETING_BYTES_MAX: usize = 1024;
 
-/// What a client has sent that has no place in a lane yet.
+/// The decoding state for bytes that have not been queued as requests yet.
 #[derive(Debug)]
 pub(super) struct Intake {
     decoder: RequestDecoder,
-    /// What came behind its last request was none.
+    /// A protocol error, which is reported after the valid requests before it.
     broken: Option<RequestError>,
-    /// The size of the block that its unread bytes lie in. One byte keeps all of it.
+    /// The size of the allocation that holds the unread bytes. A single byte keeps all of it alive.
     buffer_bytes: usize,
 }
 
@@ -26,11 +26,13 @@ impl Intake {
         }
     }
 
-    /// Takes the next whole requests off the buffer; none, if more bytes have to come first. While memory `is_tight` a greeting
-    /// is taken request by request: as bytes it costs a tenth, so that all clients can come back at once.
+    /// Takes the next complete requests from the buffer. The result is empty if more bytes are needed.
+    ///
+    /// While memory `is_tight`, a new client's first requests are decoded one at a time. Raw bytes take a tenth of the
+    /// memory, which lets all clients reconnect at once.
     ///
     /// # Errors
-    /// When what comes next is no request.
+    /// If the next bytes are not a valid request.
     pub(super) fn decode(
         &mut self,
         buffer: &mut BytesMut,
@@ -51,8 +53,8 @@ impl Intake {
             .map_or(Ok(requests), Err)
     }
 
-    /// This is left of a buffer that had `capacity` before requests were taken off it. A small rest moves to a block of its own
-    /// size, and no rest needs none: ten thousand idle clients should cost sockets, not buffers.
+    /// Shrinks a buffer that had `capacity` before requests were taken from it. A small remainder moves to an
+    /// allocation of its own size, and an empty buffer is freed, so that ten thousand idle clients hold no buffers.
     pub(super) fn keep(&mut self, buffer: &mut BytesMut, capacity: usize) {
         self.buffer_bytes = self.buffer_bytes.max(capacity);
         if buffer.len().saturating_mul(2) < self.buffer_bytes {
@@ -66,7 +68,7 @@ impl Intake {
         self.decoder.is_between()
     }
 
-    /// About how much memory the requests take that are not decoded yet, in bytes.
+    /// The approximate memory of the undecoded requests, in bytes.
     pub(super) const fn held_bytes(&self) -> usize {
         self.decoder.held_bytes().saturating_add(self.buffer_bytes)
     }

@@ -1,24 +1,26 @@
-//! When so much has waited for the disk for so long that those who wait are sent away.
+//! Disconnects waiting clients when a hung or failing disk has blocked the driver for too long.
 //!
-//! While too much waits nobody is heard, not even a client that leaves. So what is owed to clients who have long given up would keep
-//! everybody else out for as long as the disk hangs or fails.
+//! While too many outputs wait for the disk, the driver reads from no client, and so does not even notice
+//! disconnections. Replies to clients that gave up long ago would then lock out all others until the disk recovers.
 
 use std::time::Duration;
 
 use super::{Driver, Lane, send_buffer::End};
 use crate::time::Time;
 
-/// How long nobody is heard. Longer than a write that many may wait for, when a new master is on its way to the disk.
+/// How long the driver may stay blocked. It is longer than a normal write of a new master, for which many clients may
+/// wait.
 const PATIENCE: Duration = Duration::from_secs(1);
-/// So many times that subscribers are waited for, who would miss what they wait to hear.
+/// The round from which subscribers are disconnected too. They get longer, because they would miss the event that they
+/// wait for.
 const ROUNDS_FOR_SUBSCRIBERS: u32 = 5;
 
-/// The time in which the driver takes no requests.
+/// Tracks a period in which the driver accepts no requests.
 #[derive(Debug, Default)]
 pub(super) struct Jam {
-    /// When it is to be cleared, if there is one.
+    /// When to disconnect waiting clients next, if the driver is blocked.
     due: Option<Time>,
-    /// How often that was tried.
+    /// How many rounds of disconnections there have been.
     rounds: u32,
 }
 
@@ -31,12 +33,12 @@ impl Jam {
         }
     }
 
-    /// When it is to be cleared.
+    /// When the next round is due.
     pub(super) fn deadline(&self) -> Option<Time> {
         self.due
     }
 
-    /// Counts an attempt to clear it, if one is due; says which it is, from 1.
+    /// Starts a round if one is due, and returns its number, from 1.
     fn begin_round(&mut self, now: Time) -> Option<u32> {
         self.due.take_if(|due| *due <= now)?;
         self.rounds = self.rounds.saturating_add(1);
@@ -45,8 +47,8 @@ impl Jam {
 }
 
 impl Driver {
-    /// Cuts off whoever waits for the disk, if that has kept others out for too long: they ask another Duke. Members of a closed
-    /// group stay, since a vote may be what they wait for.
+    /// Disconnects the clients that wait for the disk if a round is due, so that they ask another Duke. Members of a
+    /// managed group stay connected, because they may be waiting for a vote.
     pub(super) fn clear_jam(&mut self) {
         let mut waiting = match self.jam.begin_round(self.now) {
             None => return,

@@ -1,6 +1,7 @@
-//! Outgoing connections: what comes on each of them belongs to the oldest request that was not answered yet.
+//! Matches the replies on outgoing connections to their requests.
 //!
-//! Decides who is to be left: who speaks unasked, and who takes commands without end and answers none.
+//! RESP replies arrive in order, so each belongs to the oldest unanswered request. A connection fails if the peer sends
+//! an unsolicited frame without a subscription, or leaves too many requests unanswered.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -11,19 +12,19 @@ use crate::{
     input::{Input, LinkError, LinkInput},
 };
 
-/// Bytes of commands that one peer may leave unanswered; the engine gives up long before.
+/// The most bytes of commands that one peer may leave unanswered. The engine normally gives up long before.
 const UNANSWERED_BYTES_MAX: usize = 1024 * 1024;
 
-/// All outgoing connections that the engine wants.
+/// The outgoing connections that the engine has requested.
 #[derive(Debug, Default)]
 pub(super) struct Links(BTreeMap<LinkId, Link>);
 
 #[derive(Debug, Default)]
 struct Link {
-    /// Requests whose answers are still to come, oldest first, and how many bytes each took.
+    /// The unanswered requests, oldest first, with their sizes in bytes.
     unanswered: VecDeque<(RequestId, usize)>,
     bytes: usize,
-    /// What comes unasked is wanted.
+    /// Whether unsolicited frames are expected.
     listens: bool,
 }
 
@@ -32,7 +33,7 @@ impl Links {
         self.0.insert(link, Link::default());
     }
 
-    /// False if nobody wanted it any more: what it said before it was closed may still be under way.
+    /// Returns false if the connection was already closed. Events from before that may still arrive.
     pub(super) fn close(&mut self, link: LinkId) -> bool {
         self.0.remove(&link).is_some()
     }
@@ -47,7 +48,7 @@ impl Links {
         }
     }
 
-    /// Takes down that something is asked, if the connection is there.
+    /// Records a request. Returns false if the connection is closed.
     pub(super) fn ask(
         &mut self,
         link: LinkId,
@@ -68,7 +69,7 @@ impl Links {
         Ok(true)
     }
 
-    /// What the engine is to hear of something that came.
+    /// Converts a received frame into an input for the engine.
     pub(super) fn receive(
         &mut self,
         link: LinkId,
@@ -90,7 +91,7 @@ impl Links {
         if known.listens {
             return Ok(Some(Input::Link(link, LinkInput::Published(frame))));
         }
-        // A server that speaks unasked is none of ours.
+        // A real server sends nothing unsolicited.
         Err(LinkError::Protocol)
     }
 }

@@ -1,4 +1,4 @@
-//! An event on its way to its subscribers: printed once in each dialect, however many hear it.
+//! A Pub/Sub event that is being sent to its subscribers. It is encoded once per RESP version, however many there are.
 
 use std::vec;
 
@@ -6,7 +6,7 @@ use duke_resp::{BytesMut, Frame, Protocol, encode};
 
 use crate::id::ClientId;
 
-/// An event, and who has yet to hear it.
+/// An encoded event, and the subscribers that have not been sent it yet.
 #[derive(Debug)]
 pub(super) struct Publication {
     clients: vec::IntoIter<ClientId>,
@@ -32,7 +32,7 @@ impl Publication {
         self.clients.next()
     }
 
-    /// Whether all have heard it.
+    /// Whether every subscriber has been sent the event.
     pub(super) fn is_over(&self) -> bool {
         self.clients.len() == 0
     }

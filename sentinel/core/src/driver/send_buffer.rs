@@ -1,14 +1,16 @@
-//! Bytes on their way to one client.
+//! The output buffer of one client.
 //!
-//! Whoever appends never waits. What piles up is bounded: whoever does not read loses the connection, and
-//! nobody else notices. Two may write: whoever serves all sockets in turn takes what fits into a socket at
-//! once, and the connection's own task the rest; never both.
+//! Appending never blocks, and the buffer is bounded. A client that does not read is disconnected, so it cannot slow
+//! down the others.
+//!
+//! There are two writers, which are never active together. A shared loop gives each socket a *turn*, in which it writes
+//! what the socket accepts at once. The connection's own task writes the rest.
 
 use duke_resp::{Buf as _, BytesMut};
 
-/// The largest buffer that is kept for the next answer. Each of ten thousand idle clients may have one.
+/// The largest allocation that is kept for the next reply. Each of ten thousand idle clients may hold one.
 const KEPT_BYTES: usize = 256;
-/// The most that waits for a turn at the socket while the connection's task could write it.
+/// The most bytes that wait for a turn when the connection's task could write them instead.
 const QUEUED_BYTES_MAX: usize = 4 * 1024;
 
 /// How a connection is to be closed.
@@ -25,24 +27,24 @@ pub(super) enum End {
 pub enum Work {
     /// Close the connection.
     Close,
-    /// Wait until it is woken, or something comes.
+    /// Wait until it is woken or the client sends something.
     Idle,
     /// Write this, and then ask again.
     Write(BytesMut),
 }
 
-/// Whom a turn at a client's socket leaves something to do.
+/// Whether the connection's task must be woken after a turn.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Wake {
-    /// Nobody.
+    /// The task has nothing to do.
     Nobody,
-    /// The connection's own task: it has [`Work`].
+    /// Wake the task, because it has [`Work`].
     Task,
-    /// The same, and whatever it is writing is to be given up.
+    /// Wake the task, and abort any write in progress.
     Abort,
 }
 
-/// More piled up than may: the connection is cut.
+/// The buffer has exceeded its limit, so the client must be disconnected.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) struct Overflow;
 
@@ -50,15 +52,15 @@ pub(super) struct Overflow;
 #[derive(Debug, Default)]
 pub(super) struct SendBuffer {
     pending: BytesMut,
-    /// Bytes handed to the connection's task that the socket did not take yet.
+    /// Bytes handed to the connection's task that the socket has not accepted yet.
     writing: usize,
-    /// A turn at the socket is to come.
+    /// A turn is queued.
     queued: bool,
     end: Option<End>,
 }
 
 impl SendBuffer {
-    /// Lets `print` append to what is to be written; true if a turn at the socket is to be queued.
+    /// Lets `print` append to the buffer. Returns whether the caller must queue a turn.
     pub(super) fn append(
         &mut self,
         bytes_max: usize,
@@ -67,7 +69,7 @@ impl SendBuffer {
         if self.end.is_some() {
             return Ok(false);
         }
-        // What one command is answered may be of any size; it is piling up that is bounded.
+        // The limit applies to the backlog. A single reply may be of any size.
         if self.pending.len().saturating_add(self.writing) > bytes_max {
             return Err(Overflow);
         }
@@ -77,7 +79,8 @@ impl SendBuffer {
         Ok(is_first)
     }
 
-    /// Orders the end; a cut overrules a flush. True if a turn at the socket is to be queued.
+    /// Marks the connection for closing. [`End::Cut`] overrides [`End::Flushed`]. Returns whether the caller must queue
+    /// a turn.
     pub(super) fn finish(&mut self, end: End) -> bool {
         if self.end != Some(End::Cut) {
             self.end = Some(end);
@@ -92,7 +95,7 @@ impl SendBuffer {
         self.end.is_none()
     }
 
-    /// How much is held because the socket does not take it.
+    /// The bytes that are held because the socket does not accept them.
     pub(super) fn stuck_bytes(&self) -> usize {
         if self.writing == 0 || self.end == Some(End::Cut) {
             return 0;
@@ -100,7 +103,7 @@ impl SendBuffer {
         self.writing.saturating_add(self.pending.len())
     }
 
-    /// What may be written in a turn now.
+    /// The bytes that may be written in this turn.
     pub(super) fn front(&self) -> &[u8] {
         if self.writing == 0 && self.end.is_none() {
             &self.pending
@@ -109,7 +112,7 @@ impl SendBuffer {
         }
     }
 
-    /// The turn is over, and the socket took so many bytes.
+    /// Ends a turn in which the socket accepted `taken` bytes.
     pub(super) fn advance(&mut self, taken: usize) -> Wake {
         self.queued = false;
         if taken < self.pending.len() {
@@ -126,13 +129,13 @@ impl SendBuffer {
         }
     }
 
-    /// What the connection's task is to do now; what it was given last counts as written.
+    /// The next job for the connection's task. The bytes from its previous job count as written.
     pub(super) fn work(&mut self) -> Work {
         self.writing = 0;
         if self.end == Some(End::Cut) {
             return Work::Close;
         }
-        // What waits for its turn at the socket is written there, unless it is much.
+        // Leave a small amount for the turn that is already queued.
         let waits = self.queued && self.end.is_none() && self.pending.len() <= QUEUED_BYTES_MAX;
         if !self.pending.is_empty() && !waits {
             let chunk = std::mem::take(&mut self.pending);

@@ -1,20 +1,20 @@
-//! Nodes that are set aside: they follow nothing from a certain moment of an election on.
+//! Marks servers that a leader has *set aside*, that is, detached from their master during a failover.
 //!
-//! Where clients have replicas confirm their writes (`WAIT`), a master that only seems to be dead must not collect another
-//! confirmation after somebody was chosen to take its place who lacks that write. So whoever leads has the replicas
-//! follow nothing first, and goes by what they hold then.
+//! Clients may have replicas confirm their writes (`WAIT`). A master that only seems dead must then get no further
+//! confirmation once its replacement has been selected, or a confirmed write would be lost. The leader therefore
+//! detaches the replicas first, and compares their offsets afterwards.
 //!
-//! They are told to follow an address at which nobody listens, and which says in which epoch that was: so a Duke that has
-//! not heard of the election sees that there is one, and leaves them alone.
+//! It points them at an unused loopback address that encodes the epoch. A Duke that has not heard of the election sees
+//! this address in `INFO`, and leaves them alone.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
-/// Nobody listens there.
+/// A port on which nothing listens.
 const PORT: u16 = 2;
-/// What is told of an epoch: its last 24 bits, as many as there are in 127.0.0.0/8.
+/// The mask for the low 24 bits of an epoch, which fit into 127.0.0.0/8.
 const TOLD: u64 = (1 << 24) - 1;
 
-/// In which epoch a node was set aside, as far as its address tells.
+/// The epoch in which a server was set aside, truncated to the bits that its master address holds.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) struct Mark(u64);
 
@@ -23,7 +23,7 @@ impl Mark {
         Self(epoch & TOLD)
     }
 
-    /// Reads it from whom a server follows.
+    /// Decodes the mark from a replica's master address.
     pub(crate) fn read(followed: SocketAddr) -> Option<Self> {
         let IpAddr::V4(ip) = followed.ip() else {
             return None;
@@ -32,14 +32,15 @@ impl Mark {
         is_mark.then(|| Self::of(u64::from(ip.to_bits())))
     }
 
-    /// Whom a server is told to follow, as `REPLICAOF` says it.
+    /// The `REPLICAOF` arguments that set this mark.
     pub(crate) fn address(self) -> [String; 2] {
         let bits = u32::try_from(self.0).unwrap_or_default();
         let ip = Ipv4Addr::from_bits(Ipv4Addr::new(127, 0, 0, 0).to_bits() | bits);
         [ip.to_string(), PORT.to_string()]
     }
 
-    /// The first epoch after this one that it can stand for; nothing if it is rather one of before.
+    /// The first epoch after `epoch` that this mark can stand for. `None` if it more likely stands for `epoch` or an
+    /// earlier one.
     pub(crate) fn after(self, epoch: u64) -> Option<u64> {
         let ahead = self.0.wrapping_sub(epoch) & TOLD;
         let is_later = ahead > 0 && ahead <= TOLD / 2;

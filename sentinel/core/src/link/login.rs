@@ -1,20 +1,20 @@
-//! The words of a login, for both kinds of groups: this Duke's client name, and a refusal as people are shown it.
+//! Helpers for logging in to a peer: this Duke's client name, and a form of the peer's rejection that is safe to log
+//! and display.
 
 use duke_resp::Frame;
 
 use crate::words::shortened;
 
-/// So much of a password is looked for in what a stranger says about it: some repeat what they were told.
+/// How many leading characters of a password are searched for in a peer's error. Some servers echo the arguments.
 const ECHO_CHARS: usize = 4;
 
-/// What this Duke, by its id, is called in the others' lists of clients, on a connection for commands (`cmd`) or on
-/// one that listens (`pubsub`). Sentinel.
+/// This Duke's name in a peer's `CLIENT LIST`, as in Redis Sentinel. `purpose` is `cmd` or `pubsub`.
 pub(crate) fn client_name(id: &str, purpose: &str) -> String {
     format!("sentinel-{}-{purpose}", id.get(..8).unwrap_or_default())
 }
 
-/// Why somebody did not let us in, fit to be shown to people: on one line, of bounded length, and without our
-/// passwords or what else of our own words, `said`, it may repeat.
+/// A peer's reason for rejecting our login, as one line of bounded length. It is cut off where it echoes one of the
+/// words in `said`, so that it cannot reveal a password.
 pub(crate) fn refusal(reply: &Frame, said: &[&str]) -> String {
     let Frame::Error(text) = reply else {
         return "ERR the peer does not know the group's password".to_owned();

@@ -1,17 +1,20 @@
-//! When a request may leave, in relation to the state that is being written to disk.
+//! How an outgoing request is ordered relative to pending writes of this Duke's state.
+//!
+//! A request that relies on the state, such as a vote request, must wait until that is durable. Monitoring must not
+//! wait, or a slow disk would make healthy peers look silent.
 
 use crate::{outbox::Outbox, output::Output};
 
-/// When a request may leave.
+/// When a request may be sent.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum SendOrder {
-    /// Once everything remembered until now is durable. Later requests on its connection stay behind it.
+    /// Once the current state is durable. Later requests on the connection wait behind it.
     Hold,
-    /// Once everything remembered until now is durable. Later requests may overtake it.
+    /// Once the current state is durable. Later requests may overtake it.
     Apart,
-    /// At once, but behind what waits on the same connection.
+    /// Without waiting for the disk itself, but after any request that waits on the same connection.
     Behind,
-    /// At once, ahead of whatever waits.
+    /// At once, ahead of any waiting request.
     Ahead,
 }
 

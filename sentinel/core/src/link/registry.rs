@@ -1,5 +1,7 @@
-//! All outgoing connections of a Duke: numbers them and what is said on them, knows whose each is, makes and closes
-//! them.
+//! The registry of a Duke's outgoing connections.
+//!
+//! It assigns connection and request IDs, maps each connection to its owner, and queues the outputs that open, use and
+//! close connections. IDs are never reused, so a late event cannot be attributed to a newer connection.
 
 use std::{
     collections::BTreeMap,
@@ -16,7 +18,7 @@ use crate::{
     time::Time,
 };
 
-/// The connections there are, each with its owner `O`.
+/// The open connections, each with its owner `O`.
 #[derive(Debug)]
 pub(crate) struct Links<O> {
     numbers: u64,
@@ -26,7 +28,7 @@ pub(crate) struct Links<O> {
 #[derive(Debug)]
 struct Known<O> {
     owner: O,
-    /// Our own address on it.
+    /// The connection's local address.
     local: Option<IpAddr>,
 }
 
@@ -38,18 +40,18 @@ impl<O> Links<O> {
         }
     }
 
-    /// A number that was never given before.
+    /// Returns a new unique number.
     pub(crate) fn number(&mut self) -> u64 {
         self.numbers = self.numbers.saturating_add(1);
         self.numbers
     }
 
-    /// Whose connection this is, as long as it is of use.
+    /// The connection's owner, unless it has been closed.
     pub(crate) fn owner(&self, id: LinkId) -> Option<&O> {
         self.known.get(&id).map(|known| &known.owner)
     }
 
-    /// Our own address on this connection.
+    /// The connection's local address.
     pub(crate) fn local(&self, id: LinkId) -> Option<IpAddr> {
         self.known.get(&id)?.local
     }
@@ -60,8 +62,8 @@ impl<O> Links<O> {
         }
     }
 
-    /// Makes a connection if that is due; says whether it was. Whose host has no address yet waits for one. Nearly
-    /// always there is nothing to do, so that `owner` is named only then.
+    /// Starts a connection attempt if one is due, and returns whether one was due. Without an address, the attempt is
+    /// postponed. `owner` is computed lazily, because there is nearly always nothing to do.
     pub(crate) fn connect<P>(
         &mut self,
         outbox: &mut Outbox,
@@ -84,14 +86,15 @@ impl<O> Links<O> {
         true
     }
 
-    /// Finds out whether a host takes a connection at this address.
+    /// Probes whether a host accepts connections at this address.
     pub(crate) fn knock(&mut self, outbox: &mut Outbox, owner: O, address: SocketAddr) {
         let (link, local) = (LinkId(self.number()), None);
         self.known.insert(link, Known { owner, local });
         outbox.overtake(Output::Knock { link, address });
     }
 
-    /// Sends PING, by the name it has there, if that is due; the next one is due then.
+    /// Sends PING if one is due, and schedules the following one for `next`. `name` is the command's name on that
+    /// server.
     pub(crate) fn ping<P>(
         &mut self,
         outbox: &mut Outbox,
@@ -106,7 +109,7 @@ impl<O> Links<O> {
         }
     }
 
-    /// Asks something, if anything may be asked there yet.
+    /// Sends a request if the connection is ready for it, and otherwise drops it.
     pub(crate) fn ask<P>(
         &mut self,
         outbox: &mut Outbox,
@@ -120,7 +123,7 @@ impl<O> Links<O> {
         }
     }
 
-    /// Says something without which nothing that is said on this connection counts.
+    /// Sends a handshake or login request, ahead of any waiting request.
     pub(crate) fn introduce<P>(
         &mut self,
         outbox: &mut Outbox,
@@ -134,7 +137,7 @@ impl<O> Links<O> {
         }
     }
 
-    /// Says something whose answer nobody waits for.
+    /// Sends a request without tracking its reply.
     pub(crate) fn say(
         &mut self,
         outbox: &mut Outbox,
@@ -154,19 +157,19 @@ impl<O> Links<O> {
         request
     }
 
-    /// Closes a connection whose owner needs it no more, or knows that it ends.
+    /// Closes a connection.
     pub(crate) fn close(&mut self, outbox: &mut Outbox, id: LinkId) {
         if self.known.remove(&id).is_some() {
             outbox.overtake(Output::Disconnect { link: id });
         }
     }
 
-    /// A connection ended; says whose it was.
+    /// Forgets a connection that has ended, and returns its owner.
     pub(crate) fn ended(&mut self, id: LinkId) -> Option<O> {
         self.known.remove(&id).map(|known| known.owner)
     }
 
-    /// Closes a connection, if there is one, to make it anew at once.
+    /// Closes the connection, if there is one, and makes the next attempt due at once.
     pub(crate) fn renew<P>(&mut self, outbox: &mut Outbox, now: Time, link: &mut Link<P>) {
         if let Some(id) = link.id() {
             self.close(outbox, id);

@@ -1,12 +1,12 @@
-//! The bytes of a file as text, and back, whatever they are.
+//! Converts a file's bytes to a string and back without loss, even if they are not UTF-8.
 //!
-//! Stock keeps comments in any encoding, so a file need not be UTF-8. Where it is not, every byte beyond
-//! ASCII is held as a character of a private area until it is written again.
+//! Redis Sentinel preserves comments in any encoding, so a rewrite must too. In a file that is not UTF-8, every
+//! non-ASCII byte is represented by a character from a Unicode private use area until the file is written again.
 
-/// The character that holds byte 0 would be this one; only those from 128 on are held so.
+/// Byte `b` is represented by the character `AREA + b`, for `b` from 128.
 const AREA: u32 = 0xf700;
 
-/// Text that stands for these bytes; [`encode`] makes exactly them of it.
+/// Converts bytes to a string from which [`encode`] restores them exactly.
 #[must_use]
 pub fn decode(bytes: &[u8]) -> String {
     let text = str::from_utf8(bytes).ok();
@@ -14,10 +14,10 @@ pub fn decode(bytes: &[u8]) -> String {
     text.map_or_else(|| bytes.iter().copied().map(hold).collect(), str::to_owned)
 }
 
-/// The bytes a text stands for.
+/// Restores the bytes that [`decode`] converted.
 #[must_use]
 pub fn encode(text: &str) -> Vec<u8> {
-    // Nearly every file is, and some are long and written often.
+    // Nearly every file is ASCII, and some are long and written often.
     if text.is_ascii() {
         return text.into();
     }

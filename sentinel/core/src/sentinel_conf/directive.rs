@@ -1,17 +1,17 @@
-//! The directives Sentinel shares with the data server.
+//! Parses the directives that a sentinel shares with the data server, such as `port`, `bind` and `user`.
 //!
-//! Decides which of them mean something to a sentinel; all others that a server of Redis 7.0, 8.0 or
-//! Valkey 8.1 knows are taken and left alone, so that any file stock starts with will do.
+//! Directives of Redis 7.0, Redis 8.0 and Valkey 8.1 that mean nothing to a sentinel are accepted and ignored, so that
+//! existing files work. The exceptions are a few restrictions that Duke cannot enforce, which are errors.
 
 use std::{collections::BTreeMap, fmt::Display, str::FromStr, time::Duration};
 
 use super::rename::Renames;
 use crate::{acl::User, output::LogLevel};
 
-/// Where clients connect unless told otherwise, as with Sentinel.
+/// The default port, as in Redis Sentinel.
 pub const PORT: u16 = 26379;
 
-/// Names, or beginnings of names that end in `-`, which are accepted and mean nothing here.
+/// Directives that are accepted and ignored. An entry that ends in `-` is a prefix.
 const IGNORED: &[&str] = &[
     "acllog-max-len",
     "active-",
@@ -103,8 +103,8 @@ const IGNORED: &[&str] = &[
     "zset-",
 ];
 
-/// What Duke has no means for, but may not ignore either: it would do what somebody wanted to prevent. With the value
-/// that asks for nothing, and what to do instead.
+/// Restrictions that Duke does not support. Ignoring one would allow what the user meant to prevent. Each entry has the
+/// directive, the only accepted value, and advice for the error message.
 const RESTRICTING: &[(&str, &str, &str)] = &[
     (
         "acl-pubsub-default",
@@ -123,9 +123,9 @@ const RESTRICTING: &[(&str, &str, &str)] = &[
     ),
 ];
 
-/// The longest time clients may be allowed to say nothing, in seconds.
+/// The maximum value of `timeout`, in seconds.
 const IDLE_MAX: u32 = i32::MAX.unsigned_abs();
-/// Every permission there is, as chmod(2) says it.
+/// The highest file mode, with all permission bits set.
 const MODE_MAX: u32 = 0o777;
 
 /// Directives that Sentinel shares with the data server.
@@ -135,39 +135,39 @@ pub struct ServerConf {
     pub port: u16,
     /// The port for TLS connections, 0 for none.
     pub tls_port: u16,
-    /// Addresses to listen on; all unless given.
+    /// The addresses to listen on. Defaults to all.
     pub bind: Vec<String>,
-    /// The folder relative paths and scripts start from.
+    /// The working directory for relative paths and scripts.
     pub dir: Option<String>,
-    /// The log; standard output unless given.
+    /// The log file. Defaults to standard output.
     pub logfile: String,
-    /// What is logged.
+    /// The log level.
     pub loglevel: LogLevel,
-    /// Where the process's number is written, if anywhere.
+    /// The file for the process ID, if any.
     pub pidfile: Option<String>,
-    /// It goes to the background, unless somebody looks after it.
+    /// Whether to run in the background, unless the process is supervised.
     pub daemonize: bool,
-    /// `syslog-enabled`, which is not obeyed.
+    /// `syslog-enabled`, which is not supported.
     pub wants_syslog: bool,
-    /// Who may look after it.
+    /// The service manager to notify.
     pub supervised: Supervision,
-    /// What its own commands are called.
+    /// The renamed and disabled commands of this Duke.
     pub renames: Renames,
-    /// Clients served at a time.
+    /// The maximum number of clients.
     pub clients_max: usize,
-    /// How long a client may say nothing before its connection is closed; for ever unless given.
+    /// How long a client may be idle before it is disconnected. Defaults to no limit.
     pub idle_max: Option<Duration>,
-    /// A socket in the file system besides the ports.
+    /// The Unix socket.
     pub local: LocalConf,
-    /// Without a password only clients of this host are served.
+    /// Protected mode: without a password, only local clients are served.
     pub protected: bool,
     /// The password of the user `default`.
     pub requirepass: String,
-    /// The rules of every `user` line, after that word.
+    /// The arguments of every `user` line.
     pub users: Vec<Vec<String>>,
-    /// The file of users, instead of `user` lines.
+    /// The ACL file, an alternative to `user` lines.
     pub aclfile: Option<String>,
-    /// TLS: paths and switches by directive, as they stand (`tls-cert-file`, …).
+    /// The values of the TLS directives, by name, such as `tls-cert-file`.
     pub tls: BTreeMap<String, String>,
 }
 
@@ -197,31 +197,31 @@ impl Default for ServerConf {
     }
 }
 
-/// Who started this process and waits until it is ready.
+/// The service manager that waits for this process to become ready.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Supervision {
-    /// Nobody.
+    /// There is none.
     No,
-    /// systemd, by its socket for notifications.
+    /// systemd, which is notified through its socket.
     Systemd,
-    /// Upstart, by waiting until the process stops itself.
+    /// Upstart, which waits for the process to stop itself.
     Upstart,
-    /// Whichever of them is there.
+    /// Whichever of the two is detected.
     Auto,
 }
 
-/// A socket in the file system.
+/// The settings of the Unix socket.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct LocalConf {
-    /// Where it is; empty for none.
+    /// Its path, or empty for no socket.
     pub path: String,
-    /// Who may use it, as chmod(2) says it; as the process's mask has it unless given.
+    /// Its file mode. Defaults to what the umask allows.
     pub permissions: Option<u32>,
-    /// The group it belongs to, by name or number; the process's unless given.
+    /// Its group, by name or number. Defaults to the process's group.
     pub group: Option<String>,
 }
 
-/// Obeys one directive with its arguments.
+/// Applies one directive with its arguments.
 pub(super) fn obey(server: &mut ServerConf, words: &[String]) -> Result<(), String> {
     let words: Vec<&str> = words.iter().map(String::as_str).collect();
     let [name, arguments @ ..] = words.as_slice() else {
@@ -328,7 +328,7 @@ fn supervision(word: &str) -> Result<Supervision, String> {
     }
 }
 
-/// The value, if it is not beyond `most`, which is told as `shown`.
+/// Checks that `value` is between 0 and `most`, which the error displays as `shown`.
 fn within(value: i64, most: u32, shown: &dyn Display) -> Result<u32, String> {
     u32::try_from(value)
         .ok()

@@ -1,18 +1,18 @@
-//! `rename-command`: what this sentinel's own commands are called, and which nobody may use.
+//! `rename-command`, which renames or disables this Duke's own commands.
 //!
-//! Decides what a client's word means. Whoever takes a command away wants it to be gone: a line that names none
-//! ends the start.
+//! A line that names an unknown command stops startup. Otherwise a typing error would leave a command enabled that the
+//! user meant to disable.
 
 use std::collections::BTreeMap;
 
 use crate::acl::catalogue;
 
-/// New names by the commands they were given to, in lower case; an empty one takes the command away.
+/// The new name of each renamed command, in lower case. An empty name disables the command.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Renames(BTreeMap<String, String>);
 
 impl Renames {
-    /// Obeys one line. Error texts are stock's.
+    /// Applies one line. The errors are Redis Sentinel's.
     pub(super) fn rename(&mut self, command: &str, name: &str) -> Result<(), String> {
         let (command, name) = (command.to_ascii_lowercase(), name.to_ascii_lowercase());
         if !catalogue::has(&command) || self.0.contains_key(&command) {
@@ -25,7 +25,7 @@ impl Renames {
         Ok(())
     }
 
-    /// The command a word in lower case means; none if that one is called otherwise, or gone.
+    /// Maps a client's lower-case command name to the original name. `None` if that command was renamed or disabled.
     pub(crate) fn meant<'a>(&'a self, word: &'a str) -> Option<&'a str> {
         let named = self.0.iter().find(|(_, name)| *name == word);
         match named.filter(|_| !word.is_empty()) {
@@ -34,7 +34,7 @@ impl Renames {
         }
     }
 
-    /// Whether all commands have the names they are known by.
+    /// Whether no command is renamed or disabled.
     pub(crate) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }

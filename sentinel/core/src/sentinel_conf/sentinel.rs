@@ -1,6 +1,7 @@
-//! The directives that begin with `sentinel`.
+//! Parses the directives that begin with `sentinel`, which configure this Duke and each monitored master.
 //!
-//! Decides what each means; error texts are stock's.
+//! They also hold the state that standalone mode persists: epochs, replicas and other sentinels. Defaults and error
+//! texts follow Redis Sentinel.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -13,21 +14,21 @@ use std::{
 pub struct SentinelConf {
     /// Forty hexadecimal digits; empty before the first start.
     pub id: String,
-    /// The highest epoch heard of.
+    /// The highest known epoch.
     pub current_epoch: u64,
-    /// The address others are told, instead of the one they see.
+    /// The address to announce in place of the connection's local address.
     pub announce_ip: String,
-    /// The port others are told; 0 for the one listened on.
+    /// The port to announce, or 0 for the listening port.
     pub announce_port: u16,
-    /// Host names may stand where addresses do.
+    /// Whether hostnames are accepted in place of IP addresses.
     pub resolve_hostnames: bool,
-    /// Host names are told where addresses would be.
+    /// Whether hostnames are announced in place of IP addresses.
     pub announce_hostnames: bool,
     /// `SENTINEL SET` may not change scripts.
     pub deny_scripts_reconfig: bool,
-    /// Who to log in as at other sentinels.
+    /// The user for logging in to other sentinels.
     pub sentinel_user: String,
-    /// With which password.
+    /// The password for logging in to other sentinels.
     pub sentinel_pass: String,
 }
 
@@ -47,41 +48,41 @@ impl Default for SentinelConf {
     }
 }
 
-/// Where somebody is, as it was written: an IP address or a host's name, and a port.
+/// An instance's address as it was configured or announced.
 #[derive(Clone, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub struct Place {
-    /// Address or name.
+    /// An IP address or a hostname.
     pub host: String,
-    /// Port; 0 is nobody's.
+    /// The port, or 0 if the address is not valid.
     pub port: u16,
 }
 
 /// One monitored master.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct MasterConf {
-    /// Where it is.
+    /// The master's address.
     pub place: Place,
-    /// How many sentinels must find it down.
+    /// How many sentinels must agree that it is down.
     pub quorum: u32,
-    /// Silence longer than this is down.
+    /// How long it may be unresponsive before it counts as down.
     pub down_after: Duration,
     /// The longest a failover may take.
     pub failover_timeout: Duration,
     /// Replicas re-pointed at a time.
     pub parallel_syncs: u32,
-    /// How long a master that restarted may load; zero for ever.
+    /// How long a restarted master may load before it counts as down. Zero means no limit.
     pub reboot_down_after: Duration,
-    /// Who to log in as.
+    /// The user for logging in to the master and its replicas.
     pub auth_user: String,
-    /// With which password.
+    /// The password for logging in to the master and its replicas.
     pub auth_pass: String,
-    /// Run at every warning.
+    /// The script to run for every warning event.
     pub notification_script: String,
-    /// Run when the master changes.
+    /// The script to run when the master changes.
     pub reconfig_script: String,
-    /// Commands that are called otherwise there, upper case to new name.
+    /// The commands that are renamed on the servers, from the upper-case name to the new one.
     pub renames: BTreeMap<String, String>,
-    /// The epoch its address is of.
+    /// The epoch in which this server became the master.
     pub config_epoch: u64,
     /// The epoch of the last vote.
     pub leader_epoch: u64,
@@ -123,7 +124,7 @@ impl MasterConf {
         of_master(Some(self), option, &[value])
     }
 
-    /// `SENTINEL SET rename-command`: a command that is given its own name is renamed no more.
+    /// `SENTINEL SET rename-command`. Renaming a command to its own name removes the entry.
     pub(crate) fn rename(&mut self, old: &str, new: &str) {
         let old = old.to_ascii_uppercase();
         if old.eq_ignore_ascii_case(new) {
@@ -133,7 +134,7 @@ impl MasterConf {
         }
     }
 
-    /// Hands over the replicas and sentinels that the file names: the engine keeps them from then on.
+    /// Moves the configured replicas and sentinels out, for the engine to own.
     pub(crate) fn take_members(&mut self) -> (BTreeSet<Place>, BTreeMap<String, Place>) {
         (
             std::mem::take(&mut self.replicas),
@@ -142,7 +143,7 @@ impl MasterConf {
     }
 }
 
-/// In which pass a directive is obeyed, from 0.
+/// The pass in which a directive is applied, from 0.
 pub(super) fn pass(name: &str) -> usize {
     match name {
         "announce-ip"
@@ -159,7 +160,7 @@ pub(super) fn pass(name: &str) -> usize {
     }
 }
 
-/// A number as C's `atoi` would read it where that matters: junk is 0.
+/// Parses a number. Invalid text gives 0, much as with the `atoi` in Redis Sentinel.
 fn number<T: FromStr + Default>(word: &str) -> T {
     word.parse().unwrap_or_default()
 }
@@ -179,7 +180,7 @@ fn switch(name: &str, word: &str) -> Result<bool, String> {
     }
 }
 
-/// Obeys one directive, given without the word `sentinel`.
+/// Applies one directive, given without the word `sentinel`.
 pub(super) fn obey(
     own: &mut SentinelConf,
     masters: &mut BTreeMap<String, MasterConf>,
@@ -294,7 +295,7 @@ fn of_master(master: Option<&mut MasterConf>, name: &str, words: &[&str]) -> Res
         ("rename-command", [old, new]) => {
             let old = old.to_ascii_uppercase();
             let before = master.renames.insert(old, (*new).to_owned());
-            // The same may stand in a file that is included and, written down by us, in this one.
+            // The same line may be in an included file and, after a rewrite, in the main file.
             if before.is_some_and(|before| before != *new) {
                 let reason = "Same command renamed multiple times with rename-command.";
                 return Err(reason.to_owned());
@@ -310,7 +311,7 @@ fn of_master(master: Option<&mut MasterConf>, name: &str, words: &[&str]) -> Res
             let place = place(host, port, "replica")?;
             master.replicas.insert(place);
         }
-        // Without its id another sentinel is found anew by its hello.
+        // A `known-sentinel` line without an ID is ignored. That sentinel's next hello adds it again.
         _ => {}
     }
     Ok(())

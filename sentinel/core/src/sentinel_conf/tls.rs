@@ -1,7 +1,6 @@
-//! The directives about TLS.
+//! Validates the names and values of the `tls-*` directives, and keeps passphrases out of error messages.
 //!
-//! Decides which there are and which values they may have; what they mean is the shell's business,
-//! which alone may read the files they name.
+//! The engine reads no files, so the Duke program loads the certificates and applies these settings.
 
 use std::collections::BTreeMap;
 
@@ -31,19 +30,19 @@ const TEXTS: &[&str] = &[
     "tls-key-file",
     "tls-key-file-pass",
 ];
-/// Those of the texts that nobody is to see.
+/// The directives whose values are secret.
 const PHRASES: &[&str] = &["tls-client-key-file-pass", "tls-key-file-pass"];
-/// Words of a fixed choice, by directive, as stock shows them.
+/// The directives with a fixed set of values, spelled as in Redis Sentinel's errors.
 const CHOICES: &[(&str, &[&str])] = &[
     ("tls-auth-clients", &["no", "yes", "optional"]),
     ("tls-auth-clients-user", &["CN", "URI", "off"]),
 ];
 const PROTOCOLS: &[&str] = &["tlsv1", "tlsv1.1", "tlsv1.2", "tlsv1.3"];
 
-/// Reads a file that holds nothing but directives about TLS, as they stand in a sentinel.conf.
+/// Parses a file that contains only TLS directives, in the syntax of `sentinel.conf`.
 ///
 /// # Errors
-/// The first line that is none of them, or has a value that it cannot have.
+/// The first line that is not a TLS directive or has an invalid value.
 pub fn read(text: &str) -> Result<BTreeMap<String, String>, ConfError> {
     let mut tls = BTreeMap::new();
     for (index, line) in text.lines().enumerate() {
@@ -62,19 +61,19 @@ pub fn read(text: &str) -> Result<BTreeMap<String, String>, ConfError> {
     Ok(tls)
 }
 
-/// A line of any configuration as an error may show it: without the pass phrase that may stand in it.
+/// A configuration line for an error message, with any passphrase removed.
 pub(super) fn shown(line: &str) -> String {
     let lower = line.to_ascii_lowercase();
     let end = PHRASES
         .iter()
         .find_map(|name| Some(lower.find(name)?.saturating_add(name.len())));
-    // Whatever stands behind the name, with a blank between or not.
+    // Cut everything after the directive's name, even if no space follows it.
     end.and_then(|end| line.get(..end))
         .unwrap_or(line)
         .to_owned()
 }
 
-/// Keeps one directive; words of a fixed choice in lower case.
+/// Validates and stores one directive. Values from a fixed set are stored in lower case.
 pub(super) fn obey(
     tls: &mut BTreeMap<String, String>,
     name: &str,

@@ -1,28 +1,29 @@
-//! How much memory clients hold, and who has to go when all of it together is too much.
+//! Bounds the buffer memory of all clients together, and selects the client to disconnect when they exceed the limit.
 //!
-//! What one client holds is bounded by itself, but ten thousand may each begin a request and never end it, or never read an answer.
+//! Each client's buffers have a limit of their own. That is not enough, because ten thousand clients could each leave a
+//! request unfinished or a reply unread.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::id::ClientId;
 
-/// The most that all clients together may hold of one kind, in bytes. Requests of a group's own programs and of any client
-/// library are a few hundred, and sockets take most answers at once.
+/// The limit for one kind of buffer across all clients, in bytes. Normal requests take a few hundred bytes, and sockets
+/// accept most replies at once.
 const HELD_BYTES_MAX: usize = 16 * 1024 * 1024;
-/// Whoever holds less than so many bytes goes only if nobody holds more.
+/// A client that holds fewer bytes than this is disconnected only if no other holds more.
 const MODEST_BYTES: usize = 4 * 1024;
 
-/// What all clients hold of one kind.
+/// The memory that each client holds in one kind of buffer.
 #[derive(Debug, Default)]
 pub(crate) struct Holdings {
     held: BTreeMap<ClientId, usize>,
-    /// The same, the least first.
+    /// The same entries, sorted by size.
     ranks: BTreeSet<(usize, ClientId)>,
     total: usize,
 }
 
 impl Holdings {
-    /// A client holds so many bytes now.
+    /// Records how many bytes a client holds now.
     pub(crate) fn note(&mut self, client: ClientId, bytes: usize) {
         let before = if bytes == 0 {
             self.held.remove(&client)
@@ -45,13 +46,15 @@ impl Holdings {
         self.held.get(&client).copied().unwrap_or_default()
     }
 
-    /// Whether more than half of what all may hold is taken.
+    /// Whether more than half of the limit is used.
     pub(crate) const fn is_tight(&self) -> bool {
         self.total > HELD_BYTES_MAX / 2
     }
 
-    /// Who has to go, if all hold too much: whoever holds most, or the `active` one if that holds at least half as much, since
-    /// its memory is free at once. One alone may be given an answer of any size.
+    /// The client to disconnect if the limit is exceeded.
+    ///
+    /// That is the largest holder, or the `active` client if it holds at least half as much, because its memory is
+    /// freed at once. A sole holder is never disconnected, so a single reply may be of any size.
     pub(crate) fn greediest(&self, active: ClientId) -> Option<ClientId> {
         let is_too_much = self.total > HELD_BYTES_MAX && self.held.len() > 1;
         let (most, greediest) = self.ranks.last().filter(|_| is_too_much)?;

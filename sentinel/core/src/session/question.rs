@@ -1,7 +1,7 @@
-//! The one question that clients ask all the time: where a master is.
+//! Recognises `SENTINEL GET-MASTER-ADDR-BY-NAME`, the request that clients send most and that the driver can answer
+//! from its cache.
 
-/// The name that is asked for, if these words ask where the master of a name is, as Redis or as Valkey
-/// calls it.
+/// The requested master name, if these words are a master lookup in Redis's or Valkey's spelling.
 pub(crate) fn asked_master([command, sub, name]: [&[u8]; 3]) -> Option<&[u8]> {
     let known = SUBCOMMANDS
         .iter()
@@ -9,7 +9,7 @@ pub(crate) fn asked_master([command, sub, name]: [&[u8]; 3]) -> Option<&[u8]> {
     (known && command.eq_ignore_ascii_case(b"sentinel")).then_some(name)
 }
 
-/// What this question is called. Whoever may use only one of these is nobody to be answered quickly.
+/// Both spellings of the subcommand. A client is answered from the cache only if it may use both.
 pub(crate) const SUBCOMMANDS: [&str; 2] = ["get-master-addr-by-name", "get-primary-addr-by-name"];
 
 #[cfg(test)]

@@ -1,5 +1,6 @@
-//! What is told of masters, replicas and sentinels (`SENTINEL MASTER`, `REPLICAS`, `SENTINELS`, `CKQUORUM`) by a Duke of
-//! either kind of group: fields stand in stock's order, since tools and its own suite read some by position.
+//! Builds the replies to `SENTINEL MASTER`, `REPLICAS`, `SENTINELS` and `CKQUORUM` for both modes.
+//!
+//! Fields keep Redis Sentinel's order, because tools and its own test suite read some of them by position.
 
 use std::{fmt::Display, time::Duration};
 
@@ -12,12 +13,12 @@ use crate::{
     time::{Time, millis},
 };
 
-/// One of several things told of in a reply, word by word.
+/// One row of a reply, as an array of bulk strings.
 pub(crate) fn row<const N: usize>(words: [&str; N]) -> Frame {
     Frame::Array(words.map(|word| Frame::bulk(word.to_owned())).into())
 }
 
-/// What is told first, of whomever it is.
+/// The fields that masters, replicas and sentinels have in common.
 #[derive(Debug)]
 pub(crate) struct Instance<'a, P> {
     pub(crate) name: String,
@@ -26,15 +27,15 @@ pub(crate) struct Instance<'a, P> {
     pub(crate) run_id: &'a str,
     pub(crate) flags: String,
     pub(crate) link: &'a Link<P>,
-    /// How many masters the connection serves.
+    /// How many masters share the connection.
     pub(crate) shared: usize,
-    /// How far its replacement is, if there is one.
+    /// The `failover-state`, during a failover.
     pub(crate) failover: Option<&'static str>,
-    /// When it last answered PING, whatever it said.
+    /// When the last reply to PING arrived, including errors.
     pub(crate) replied: Time,
     pub(crate) down: Option<Time>,
     pub(crate) agreed_down: Option<Time>,
-    /// Why it does not let us in.
+    /// Why the instance rejects our connections.
     pub(crate) refusal: Option<&'a str>,
     pub(crate) down_after: Duration,
 }
@@ -88,19 +89,19 @@ impl Fields {
         self.all.push((Frame::bulk(key), value));
     }
 
-    /// Whole milliseconds since then; 0 if that never was.
+    /// Adds the milliseconds elapsed since `since`, or 0 for `None`.
     pub(crate) fn add_age(&mut self, key: &'static str, since: Option<Time>) {
         self.add(key, since.map_or(0, |since| millis(self.now.since(since))));
     }
 
-    /// What a server says that it is, since when, and when it last said so.
+    /// Adds the age of a server's last `INFO`, its reported role, and how long it has had that role.
     pub(crate) fn add_role(&mut self, informed: Option<Time>, role: &str, since: Time) {
         self.add_age("info-refresh", informed);
         self.add("role-reported", role);
         self.add_age("role-reported-time", Some(since));
     }
 
-    /// Whom a replica follows, who is reached at `announced` if that is not the one it names.
+    /// Adds a replica's link to its master. `announced` replaces the master address that the replica reports.
     pub(crate) fn add_replication(&mut self, info: &Info, announced: Option<(&str, u16)>) {
         let (status, host, named) = match &info.role {
             Role::Replica {
@@ -119,7 +120,7 @@ impl Fields {
         self.add("master-port", port);
     }
 
-    /// What another sentinel said last, and for whom it voted.
+    /// Adds the age of another sentinel's last hello, and its last vote.
     pub(crate) fn add_word(&mut self, last_hello: Option<Time>, opinion: &Opinion) {
         self.add_age("last-hello-message", last_hello);
         let vote = opinion.vote();
@@ -133,14 +134,14 @@ impl Fields {
     }
 }
 
-/// Those of the flags that are set, as stock writes them.
+/// Joins the flags that are set with commas, as Redis Sentinel does.
 pub(crate) fn joined(flags: &[(bool, &str)]) -> String {
     let set = flags.iter().filter(|(set, _)| *set).map(|(_, name)| *name);
     set.collect::<Vec<_>>().join(",")
 }
 
-/// The answer to `SENTINEL CKQUORUM`: whether so many usable sentinels can agree on a failover, if nothing else is in the
-/// way. The `hints` are added to a negative answer.
+/// The reply to `SENTINEL CKQUORUM`: whether `usable` sentinels reach both the quorum and a majority. `fault` is any
+/// other obstacle to a failover, and `hints` are appended to a negative reply.
 pub(crate) fn quorum_reply(
     usable: usize,
     quorum: usize,

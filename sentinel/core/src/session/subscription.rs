@@ -1,4 +1,7 @@
-//! What a client subscribed to, and the messages it gets for that.
+//! Clients' Pub/Sub subscriptions, and the delivery of events to them.
+//!
+//! Subscriptions are limited per client and in total, so that clients cannot exhaust memory or slow down a failover's
+//! events. Each client has a small allowance that the others cannot take away.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,16 +9,17 @@ use duke_resp::{Bytes, Frame, glob::matches};
 
 use crate::{id::ClientId, output::Output};
 
-/// Subscriptions a client may have.
+/// The maximum number of subscriptions per client.
 const SUBSCRIPTIONS_MAX: usize = 1024;
-/// All names a client subscribed to, in bytes together. Events have names of a dozen bytes.
+/// The maximum total length of one client's channel names and patterns, in bytes. An event's name has about a dozen.
 const NAMES_BYTES_MAX: usize = 64 * 1024;
-/// The [`weight`] of subscriptions that each client may have, whatever others do: a dozen channels, or three patterns.
+/// The [`weight`] that each client may always use. It covers a dozen channels or three patterns.
 const OWN_WEIGHT: usize = 1024;
-/// What all clients together may have beyond that.
+/// The additional weight that all clients share.
 const SHARED_WEIGHT: usize = 2 * 1024 * 1024;
 
-/// What a subscription costs: the bytes that it takes, and more for a pattern, which is matched against every event.
+/// The cost of a subscription: its approximate size in bytes. A pattern costs more, because it is matched against every
+/// event.
 fn weight(name: &Bytes, is_pattern: bool) -> usize {
     let bytes = name.len().saturating_add(64);
     bytes.saturating_mul(if is_pattern { 4 } else { 1 })
@@ -37,17 +41,18 @@ pub(crate) struct Subscriptions {
     weight: usize,
 }
 
-/// How much the subscriptions of a client may weigh after its next command.
+/// The maximum weight of a client's subscriptions after its next command.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Room(usize);
 
 impl Subscriptions {
-    /// How many there are, as replies count them.
+    /// The number of channels and patterns, as reported in replies.
     pub(crate) fn count(&self) -> usize {
         self.channels.len().saturating_add(self.patterns.len())
     }
 
-    /// The room for a command of this client's, which is one of `all`. These are looked at only if it wants much.
+    /// The limit for this client's next command. `all` has every client's subscriptions, including these. It is read
+    /// only if the command exceeds the client's own allowance.
     pub(crate) fn room<'a>(
         &'a self,
         command: &str,
@@ -63,8 +68,8 @@ impl Subscriptions {
         Room(self.weight.max(OWN_WEIGHT).saturating_add(left))
     }
 
-    /// `SUBSCRIBE`, `PSUBSCRIBE`, `UNSUBSCRIBE` or `PUNSUBSCRIBE`; the last two without names mean all. Answers
-    /// with a push for every name.
+    /// Runs `SUBSCRIBE`, `PSUBSCRIBE`, `UNSUBSCRIBE` or `PUNSUBSCRIBE`, and returns one reply per name. Without names,
+    /// the last two remove all subscriptions of their kind.
     pub(crate) fn change(&mut self, command: &str, names: &[Bytes], room: Room) -> Vec<Frame> {
         let (kind, adds, by_pattern) = match command {
             "subscribe" => ("subscribe", true, false),
@@ -86,7 +91,7 @@ impl Subscriptions {
                 replies.push(Frame::error("ERR too many subscriptions on one connection"));
                 break;
             }
-            // A copy: the name as it came would keep all that was read with it.
+            // Copy the name, because the original would keep the whole read buffer alive.
             if adds && self.of(by_pattern).insert(Bytes::copy_from_slice(&name)) {
                 self.weight = self.weight.saturating_add(weight);
             } else if !adds && self.of(by_pattern).remove(&name) {
@@ -113,8 +118,8 @@ impl Subscriptions {
     }
 }
 
-/// Tells those of `all` who subscribed to an event: one output for those of its channel, one for those of
-/// each pattern, so that each message is made once, however many hear it.
+/// The outputs that deliver an event to its subscribers among `all`. There is one for the channel and one per matching
+/// pattern, so that each message is built only once.
 pub(crate) fn published(event: &Event, all: &[(ClientId, &Subscriptions)]) -> Vec<Output> {
     let Event { name, payload } = event;
     let mut by_name = Vec::new();
@@ -138,7 +143,7 @@ pub(crate) fn published(event: &Event, all: &[(ClientId, &Subscriptions)]) -> Ve
     named.into_iter().chain(matched).map(output).collect()
 }
 
-/// What is published.
+/// An event's channel and payload.
 #[derive(Debug)]
 pub(crate) struct Event {
     name: Bytes,
