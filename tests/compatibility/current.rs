@@ -370,6 +370,6 @@ pub(crate) fn metrics() -> String {
     let settings = settings.expect("the configuration is valid");
     let duke = Engine::new(settings, Secrets::default(), None, 1, Time::default());
     let duke = duke.metrics().expect("a managed Duke has metrics");
-    let agent = duke_agent::metrics::Metrics::new().text(true);
+    let agent = read("sentinel/agent/surface/metrics.txt");
     [operator.text(), duke, agent].concat()
 }

@@ -99,7 +99,7 @@ fn of_duke() -> String {
 
 /// Everything that an agent tells.
 fn of_agent() -> String {
-    duke_agent::metrics::Metrics::new().text(true)
+    read("sentinel/agent/surface/metrics.txt")
 }
 
 /// Name and labels of each sample in a text.

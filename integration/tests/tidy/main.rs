@@ -233,6 +233,14 @@ fn the_testbed_and_the_tests_share_one_build() {
 }
 
 #[test]
+fn the_default_members_and_their_tests_need_no_crate_for_linux() {
+    let mut offenders = built_for(&[]);
+    let banned = ["duke ", "duke-agent ", "netlink-", "pipeline-reconnector "];
+    offenders.retain(|package| banned.iter().any(|it| package.starts_with(it)));
+    assert_none(&offenders, "these compile only on Linux");
+}
+
+#[test]
 fn shipped_programs_have_no_test_features() {
     let mut offenders = built_for(&[&PROGRAMS[..], &["--edges=normal,build"]].concat());
     let banned = ["test-features", "test-util", "mutation"];

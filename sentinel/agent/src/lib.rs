@@ -1,17 +1,20 @@
-//! The first process of a data server's container: runs the server, says whether it is in sync, and has its mastership
-//! handed over before it is stopped.
+//! The agent: the first process of a data server's container. It runs the server as its child, reports its readiness, and requests
+//! a switchover before a master stops.
 //!
-//! It elects nobody and gives no server a role: it starts the server (`supervisor`), asks it who it is ([`monitor`]),
-//! judges by that and by the Dukes' word whether the server may be counted on ([`readiness`]), and, once it is told to stop,
-//! asks the Dukes to move the master elsewhere ([`handover`]). What others may ask of it ([`http`])
-//! changes no data and no role. While the server is not there it passes clients on to the new master (`relay`), and a master
-//! that nobody stands by any more has its clients' writes wait (`lease`). It also says which passwords its pod goes by
-//! ([`http::passwords`]), and where the server's data comes from ([`lineage`]), and passes changed passwords
-//! on to the server. It reports incidents to the operator (`status`) and repairs a broken replica (`recovery`).
-//! It sets aside the data files that the server no longer updates (`persistence`).
-//! For synchronous replication it holds replies until replicas have the writes (`gate`).
-//! In Cluster mode it also gives the server its identity, and attaches it to the master that the Dukes report (`shard`).
-//! In a group of one pod it stands in for the Dukes, and only there does it promote its server (`one_pod`).
+//! The agent elects no master, and no HTTP request to it changes data or roles. Its modules do the following:
+//!
+//! - `supervisor` starts and restarts the server, and guards its memory limit.
+//! - [`monitor`] polls the server's role, and [`readiness`] judges that together with the Dukes' view.
+//! - `handover` asks the Dukes for a switchover when the pod stops.
+//! - [`relay`] forwards clients to the new master while Services still route to the old one.
+//! - `lease` pauses the writes of a master that neither the Dukes nor its replicas confirm.
+//! - `gate` holds replies until replicas have the writes, for synchronous replication.
+//! - [`lineage`] records the replication IDs and offsets of the data on disk.
+//! - `recovery` repairs a broken replica, and `persistence` sets aside files that the server no longer updates.
+//! - [`http`] serves probes, metrics, the pod's active [passwords](http::passwords) and incidents (`status`).
+//! - `run` connects these parts, and applies changed passwords to the server.
+//! - `shard` gives a server in Cluster mode its identity, and attaches it to the master that the Dukes report.
+//! - `one_pod` stands in for the Dukes in a group of one pod. Only there does the agent promote its server.
 
 mod dukes;
 mod gate;
@@ -35,6 +38,8 @@ mod shard;
 mod stage;
 mod status;
 mod supervisor;
+#[cfg(test)]
+mod surface;
 
 pub use run::{idle, pre_stop::pre_stop, run};
 pub use supervisor::install::install;
