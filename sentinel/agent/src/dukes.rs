@@ -1,9 +1,9 @@
-//! The Dukes, as the agent of one server asks them: any one of them, or all for what a majority agrees on.
+//! The agent's client for the Dukes: sends a request to any one of them, or asks all of them what a majority agrees on.
 //!
-//! One Duke alone may be cut off from the others and name somebody who was master once. Nobody is asked, and nobody
-//! believed, who does not prove to know the group's password.
+//! A single Duke may be partitioned from the others and report a former master, so only a majority is trusted with that. Every
+//! connection first authenticates both sides with the group's password.
 //!
-//! Connections wait for the next question, so that nobody connects or shakes hands in the midst of a failover.
+//! Connections stay open between queries, so that a failover does not wait for a TCP or TLS handshake.
 
 mod opinion;
 mod tally;
@@ -33,43 +33,43 @@ use crate::link::tls::Tls;
 use crate::link::{Link, LinkError};
 use crate::settings::Settings;
 
-/// How long one Duke may take to answer, from connecting on.
+/// The timeout for one Duke's reply, including connecting.
 const PATIENCE: Duration = Duration::from_millis(500);
 
-/// How long their Service may take to lead to one before others are tried. A name that is looked up in vain takes seconds.
+/// How long to wait for the Dukes' Service before trying other addresses too. A failing DNS lookup takes seconds.
 const SERVICE_PATIENCE: Duration = Duration::from_millis(150);
 
-/// When those who disagree are asked again while another one is silent. They learn of a new master within milliseconds of each
-/// other, and the silent one may have died with the former master's node.
+/// The delay before Dukes that disagree are asked again while another has not replied. They learn of a new master within
+/// milliseconds of each other, and the silent one may have failed with the former master's node.
 const SECOND_THOUGHT: Duration = Duration::from_millis(15);
 
-/// The Dukes of a group. Clones share what is learnt.
+/// The client for a group's Dukes. Clones share the known addresses and the connections.
 #[derive(Clone, Debug)]
 pub(crate) struct Dukes {
-    /// `HOST:PORT` that leads to any one of them.
+    /// The `HOST:PORT` of the Dukes' Service.
     pub(crate) service: String,
-    /// Where they were when a majority agreed last.
+    /// The Dukes' addresses at the last majority agreement.
     known: Arc<Mutex<BTreeSet<SocketAddr>>>,
-    /// The agent's server, whose clients they are.
+    /// The agent's server, whose client list reveals the Dukes' addresses.
     pub(crate) server: Option<Arc<KeptLink>>,
-    /// Where they know the agent's server.
+    /// The address by which the Dukes know the agent's server.
     pub(crate) announced: SocketAddr,
     /// The folder with the agent's password.
     pub(crate) users: PathBuf,
-    /// Connections that wait for the next question, by `HOST:PORT`.
+    /// Open connections, by `HOST:PORT`.
     kept: Arc<Mutex<BTreeMap<String, Arc<Lines>>>>,
-    /// How they are reached, in a group that has a certificate.
+    /// The TLS client, if the group has a certificate.
     pub(crate) tls: Option<Arc<Tls>>,
-    /// Whether the agent stands in for them. Their Service then leads to the agent itself.
+    /// Whether the agent stands in for the Dukes. Their Service then routes to the agent itself.
     are_absent: Arc<AtomicBool>,
 }
 
-/// The connections to one Duke, at which those who ask take turns. The second one is for when the first waits for an answer: a
-/// packet that was lost is sent again later than a new connection is made.
+/// Two connections to one Duke, each used by one caller at a time. The second is used while the first awaits a reply, because a new
+/// connection is faster than the retransmission of a lost packet.
 type Lines = [Turns<Option<Link>>; 2];
 
 impl Dukes {
-    /// Those of these settings.
+    /// Creates the client from the agent's settings.
     #[must_use]
     pub(crate) fn new(settings: &Settings) -> Self {
         let (service, users) = (settings.dukes.clone(), settings.users.clone());
@@ -81,7 +81,7 @@ impl Dukes {
         }
     }
 
-    /// Those behind this Service.
+    /// Creates a plaintext client for the Dukes behind this Service.
     pub(crate) fn behind(service: String, announced: SocketAddr, users: PathBuf) -> Self {
         Self {
             service,
@@ -103,22 +103,22 @@ impl Dukes {
         self.are_absent.load(Ordering::Relaxed)
     }
 
-    /// Encrypts whenever this server does; ends at once in a group without a certificate.
+    /// Follows the server's `tls-replication` setting. Returns at once if the group has no certificate.
     pub(crate) async fn encrypt_like(self, server: KeptLink) {
         if let Some(tls) = &self.tls {
             tls.follow(&server).await;
         }
     }
 
-    /// How they have to be reached now, unless that is in clear.
+    /// The TLS client, if connections must currently be encrypted.
     pub(crate) fn required_tls(&self) -> Option<&Tls> {
         self.tls.as_deref().filter(|tls| tls.is_required())
     }
 
-    /// Connects to whichever Duke answers.
+    /// Connects to any Duke, and authenticates.
     ///
-    /// The Service may be of no use: its name is not found while the cluster's names are not served, or it leads to a Duke that is
-    /// gone, or to none yet. They are tried directly then.
+    /// Falls back to the Dukes' own addresses if the Service does not work: DNS may be down, or the Service may route to a dead
+    /// Duke or have no endpoints yet.
     pub(crate) async fn enter(&self) -> Result<Link, LinkError> {
         if self.are_absent() {
             return Err(LinkError::Closed);
@@ -139,7 +139,7 @@ impl Dukes {
         self.enter_directly().await.ok_or(refused)
     }
 
-    /// Connects to one that is known, or that is a client of the server.
+    /// Connects to a Duke at a known address, or at one found among the server's clients.
     async fn enter_directly(&self) -> Option<Link> {
         let known = self.known().clone();
         let visitor = async {
@@ -152,13 +152,13 @@ impl Dukes {
         tokio::select! {
             biased;
             Some(link) = self.enter_any(known.iter().copied()) => Some(link),
-            // The server may stand still, and list a Duke whose node is gone.
+            // The server may be stalled, or list a Duke whose node has failed.
             Ok(Some(link)) = timeout(2 * SERVICE_PATIENCE, visitor) => Some(link),
             else => None,
         }
     }
 
-    /// Connects to whichever of these answers first.
+    /// Connects to all these addresses concurrently, and returns the first authenticated connection.
     async fn enter_any(&self, addresses: impl Iterator<Item = SocketAddr>) -> Option<Link> {
         let mut attempts = JoinSet::new();
         for duke in addresses {
@@ -187,7 +187,7 @@ impl Dukes {
         Ok(duke)
     }
 
-    /// What a majority of them agrees on, by the Service: whoever answers there knows the others.
+    /// What a majority of the Dukes agrees on. The Duke behind the Service supplies the others' addresses.
     pub(crate) async fn consult(&self) -> Option<Consent> {
         let first = timeout(PATIENCE, async {
             let mut link = self.enter().await.ok()?;
@@ -198,7 +198,7 @@ impl Dukes {
         self.agree(Some(first), others).await
     }
 
-    /// The same by those that are known, which is quicker, and by the Service as well if they do not soon agree.
+    /// Like `consult`, but asks the known addresses, which is faster. Also tries the Service if they do not agree soon.
     pub(crate) async fn consult_known(&self) -> Option<Consent> {
         let dukes = self.addresses();
         self.kept().retain(|duke, _| dukes.contains(duke));
@@ -214,7 +214,7 @@ impl Dukes {
         }
     }
 
-    /// Where they are asked. Dukes are known by each other: a single one only by its Service.
+    /// The addresses to query. Each Duke lists only the others, so a single Duke is known only by its Service.
     fn addresses(&self) -> Vec<String> {
         let known: Vec<String> = self.known().iter().map(SocketAddr::to_string).collect();
         if known.is_empty() {
@@ -224,8 +224,8 @@ impl Dukes {
         }
     }
 
-    /// Tells them that the server's process with this run id has ended; returns how many took that, unless one is given up.
-    /// They find out by themselves, too: only later, where somebody else takes the server's connections.
+    /// Reports that the server process with this run ID has exited. Returns how many Dukes accepted that, or `None` if one timed
+    /// out. They also detect the exit themselves, but later if another process accepts connections at the server's address.
     pub(crate) async fn report_exit(&self, run_id: &str) -> Option<usize> {
         self.report("EXITED", run_id).await
     }
@@ -246,7 +246,7 @@ impl Dukes {
         Some(replies.filter(|it| *it == Frame::ok()).count())
     }
 
-    /// Asks this one, on a connection that is left of an earlier question if that is still good.
+    /// Sends a request to one Duke, on an existing connection if that still works.
     async fn ask(&self, duke: String, question: &[&str]) -> Option<Frame> {
         if self.are_absent() {
             return None;
@@ -259,7 +259,7 @@ impl Dukes {
             kept = spare.lock() => kept,
         };
         let is_fit = |link: &Link| link.is_encrypted() || self.required_tls().is_none();
-        // Taken out meanwhile: a question that is given up leaves no answer behind for the next one.
+        // Take the link out while it is in use, so that a cancelled request leaves no stale reply for the next one.
         if let Some(mut link) = kept.take().filter(is_fit)
             && let Ok(reply) = link.ask_one(question).await
         {
@@ -276,13 +276,14 @@ impl Dukes {
         self.kept.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// What this one says in time, with its address.
+    /// One Duke's address and view of the group, if it replies in time.
     async fn opinion_of(self, duke: String) -> Option<(String, Opinion)> {
         let reply = timeout(PATIENCE, self.ask(duke.clone(), QUESTION)).await;
         Some((duke, Opinion::read(&reply.ok()??, self.announced)?))
     }
 
-    /// Asks the `others`, none of whom has to answer, until a majority agrees. The Service may have led to a `first` one.
+    /// Queries the `others` until a majority agrees, without waiting for all of them. `first` is the reply of the Duke behind the
+    /// Service.
     async fn agree(&self, first: Option<Opinion>, others: Vec<String>) -> Option<Consent> {
         let mut tally = Tally::new(others.len() + usize::from(first.is_some()));
         let ask = |duke| self.clone().opinion_of(duke);
@@ -293,7 +294,7 @@ impl Dukes {
             if let Some((duke, opinion)) = heard
                 && let Some(consent) = tally.hear(duke, opinion, Instant::now())
             {
-                // The others' connections wait for the next question, too.
+                // Let the other requests finish, so that their connections can be reused.
                 asked.detach_all();
                 asked_again.detach_all();
                 *self.known() = tally.dukes();
@@ -303,7 +304,7 @@ impl Dukes {
                 answer = asked.join_next() => answer?.ok().flatten(),
                 Some(answer) = asked_again.join_next() => answer.ok().flatten(),
                 () = sleep(SECOND_THOUGHT), if tally.is_quorate() && asked_again.is_empty() => {
-                    // The Service may lead to another one each time.
+                    // Skip the Service, which may route to a different Duke each time.
                     asked_again = tally.speakers().filter(|duke| *duke != self.service).map(ask).collect();
                     None
                 }

@@ -9,7 +9,7 @@
 //!
 //! The gate is open while its [configuration file](config) exists. Connections run on a thread of their own ([`worker`]), so
 //! that load cannot delay the lease. The tasks here and in [`term`], [`bypass`] and [`watchdog`] run on the agent's main thread,
-//! and exchange only [orders and a view](orders) with the worker.
+//! and exchange only [settings and a view](orders) with the worker.
 
 mod bypass;
 mod config;
@@ -42,7 +42,7 @@ use crate::status::Status;
 
 /// The interval between reads of the configuration file and of the server's settings.
 const PERIOD: Duration = Duration::from_secs(1);
-/// The same while the gate is open, or the server has not answered.
+/// The interval while the gate is open, or the server has not answered.
 const SHORT_PERIOD: Duration = Duration::from_millis(250);
 /// How long connections may take to finish when the gate closes.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(3);
@@ -66,7 +66,7 @@ pub(crate) struct Gate {
 }
 
 impl Gate {
-    /// `None` without `--followers`, because the gate's file lies beside that one.
+    /// Returns `None` without `--followers`, because the gate's file is in the same directory as that one.
     pub(crate) fn new(
         settings: &Settings,
         service: Option<String>,
@@ -88,7 +88,7 @@ impl Gate {
         })
     }
 
-    /// Opens and closes the gate as its file comes and goes.
+    /// Opens the gate when its file appears, and closes it when the file is removed.
     pub(crate) async fn run(&self) -> ! {
         loop {
             let outcome = match Config::read(&self.file) {
@@ -178,7 +178,7 @@ impl Gate {
                     applied = config;
                 }
                 Ok(_) => return,
-                // An unreadable file must not end the promise.
+                // An unreadable file must not turn synchronous replication off.
                 Err(error) => {
                     if self.status.gate.set_error(Some(error.to_string())) {
                         warn!(%error, "keeping the gate's configuration");

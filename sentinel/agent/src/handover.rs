@@ -1,11 +1,11 @@
-//! What happens once the server is to be stopped: the Dukes are asked to make another one master.
+//! Requests a switchover from the Dukes before a master is stopped.
 //!
-//! Asks nothing of a server that is no master. A master is handed over when it follows somebody real,
-//! or when a Duke says that another node is master; until then it may be needed, should the promotion
-//! fail. Every Duke may be asked, again and again, so each question goes to whichever answers.
+//! Nothing is requested for a server that is known to be a replica. The handover is complete when the server replicates from a real
+//! master, or has stepped down and a Duke reports another master. Until then the server keeps running, because the promotion could
+//! fail. The request may be repeated at any Duke, so each attempt uses whichever one answers.
 //!
-//! It gives up when waiting cannot help ([`Outcome`] lists the cases), and in any case before the
-//! grace period ends: the server then stops as a master, and the Dukes replace it as a dead one.
+//! The agent gives up when waiting cannot help (see [`Outcome`]), and always before the grace period ends. The server then stops as
+//! a master, and the Dukes perform an ordinary failover.
 
 use std::time::Duration;
 
@@ -18,59 +18,58 @@ use crate::link::{LinkError, shown};
 use crate::monitor::Monitor;
 use crate::readiness::{Contact, Replication, Role};
 
-/// What is left of the grace period for the server to save its data and stop: a third, and at least this, unless the period
-/// is too short for it.
+/// The minimum time reserved for the server to save and stop. The reserve is otherwise a third of the grace period, and never more
+/// than half.
 const RESERVE: Duration = Duration::from_secs(5);
-/// From one question to the Dukes to the next.
+/// The interval between requests to the Dukes.
 const RETRY: Duration = Duration::from_millis(100);
-/// From one look at the server to the next, while the hand-over goes on.
+/// The interval between checks of the server's role.
 const LOOK: Duration = Duration::from_millis(20);
-/// How long a hand-over that a Duke began may show no effect until Dukes are asked again.
+/// How long an accepted switchover may show no effect before the request is repeated.
 const EFFECT_PATIENCE: Duration = Duration::from_secs(1);
-/// How long one question may take, from connecting on.
+/// The timeout for one request, including connecting.
 const ANSWER_PATIENCE: Duration = Duration::from_secs(1);
-/// How long nothing but answers that waiting cannot change are waited out: one Duke of several may be
-/// of another version, or read a new password later.
+/// How long to keep retrying after errors that look permanent. One Duke may run another version, or read a new password later.
 const FUTILE_PATIENCE: Duration = Duration::from_secs(3);
 /// How long a newly promoted server stays master, if a thirtieth of the grace period allows. A server remembers only one earlier
 /// replication ID, so the archiver has to reconnect between two promotions.
 const HOLD: Duration = Duration::from_secs(1);
 
-/// How a hand-over ended.
+/// How a handover ended.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Outcome {
     /// The server was master, and another one is now.
     HandedOver,
-    /// The server is no master.
+    /// The server is not the master.
     NotMaster,
-    /// There is no other node that could become master.
+    /// The group has no other server to promote.
     Alone,
-    /// The server was gone first.
+    /// The server exited first.
     Gone,
-    /// No Duke takes the order, or the Dukes and all replicas are gone.
+    /// No Duke accepts the request, or the Dukes and all replicas are gone.
     Futile,
-    /// The time is up.
+    /// The deadline passed.
     TimeUp,
 }
 
-/// What a Duke said to the order.
+/// A Duke's reply to the request.
 #[derive(Clone, Debug, Eq, PartialEq)]
 enum Reply {
-    /// It is begun.
+    /// The switchover has started.
     Begun,
-    /// The node is no master in the eyes of the Dukes.
+    /// The Dukes do not consider this server the master.
     NotMaster,
-    /// Nobody could follow it now; and whether the Dukes know of other nodes at all.
+    /// No replica can be promoted now. `is_alone` means that the Dukes know no replica at all.
     NobodyFit { is_alone: bool },
-    /// Not now.
+    /// A temporary refusal.
     Later,
-    /// Never.
+    /// A permanent refusal.
     Never,
     /// No Duke could be reached, or none answered.
     Unreachable,
 }
 
-/// One hand-over.
+/// One handover.
 #[derive(Debug)]
 pub(crate) struct Handover<'a> {
     monitor: &'a Monitor,
@@ -78,12 +77,12 @@ pub(crate) struct Handover<'a> {
     begun: Instant,
     deadline: Instant,
     hold: Duration,
-    /// What was logged last.
+    /// The last reply that was logged.
     said: String,
 }
 
 impl<'a> Handover<'a> {
-    /// Of the monitored server, by the Dukes; it has to be over in `grace`.
+    /// Prepares a handover of the monitored server, which must leave it time to stop within `grace`.
     #[must_use]
     pub(crate) fn new(monitor: &'a Monitor, dukes: &'a Dukes, grace: Duration) -> Self {
         let begun = Instant::now();
@@ -98,13 +97,13 @@ impl<'a> Handover<'a> {
         }
     }
 
-    /// When it has to be over, so that the server has time to stop.
+    /// When the handover must end, so that the server has time to stop.
     #[must_use]
     pub(crate) const fn deadline(&self) -> Instant {
         self.deadline
     }
 
-    /// Carries it out; again, if it is called again.
+    /// Performs the handover. It can be called again, with the same deadline.
     pub(crate) async fn run(&mut self) -> Outcome {
         let (begun, deadline) = (self.begun, self.deadline);
         let outcome = timeout_at(deadline, self.attempts()).await;
@@ -116,7 +115,7 @@ impl<'a> Handover<'a> {
 
     async fn attempts(&mut self) -> Outcome {
         let mut was_master = false;
-        // When answers began that waiting will not change.
+        // When the current series of permanent errors began.
         let mut futile: Option<Instant> = None;
         loop {
             let knowledge = self.monitor.look(LOOK, ANSWER_PATIENCE).await;
@@ -126,11 +125,11 @@ impl<'a> Handover<'a> {
                     was_master = true;
                     Some(replicas)
                 }
-                // It has made way, and may be needed until a Duke names another one.
+                // The server has stepped down, but may be needed until a Duke reports another master.
                 (Some(Role::Replica(Replication::Nobody)), _) if was_master => None,
                 (Some(Role::Replica(_)), _) if was_master => return Outcome::HandedOver,
                 (Some(Role::Replica(_)), Contact::Open) => return Outcome::NotMaster,
-                // It is starting, or does not let the agent in, and may have been promoted since: the Dukes know who it is.
+                // The server is starting or rejects the agent, and may have been promoted meanwhile. The Dukes know its role.
                 (Some(Role::Replica(_)) | None, _) => None,
             };
             if knowledge.is_master() && self.monitor.was_promoted_within(self.hold) {
@@ -147,10 +146,10 @@ impl<'a> Handover<'a> {
                 Reply::NobodyFit { is_alone: true } if !has_replicas => return Outcome::Alone,
                 Reply::NotMaster if replicas.is_none() && was_master => return Outcome::HandedOver,
                 Reply::NotMaster if replicas.is_none() => return Outcome::NotMaster,
-                // Also if it is no master to the Dukes: they will tell it so.
+                // Keep waiting even if the Dukes do not consider it the master, because they will demote it.
                 Reply::NotMaster | Reply::Later | Reply::NobodyFit { .. } => false,
                 Reply::Never => true,
-                // With the replicas gone, too, the group as a whole is being deleted.
+                // If the replicas are gone too, the whole group is being deleted.
                 Reply::Unreachable => !has_replicas,
             };
             let since = *futile.get_or_insert_with(Instant::now);
@@ -163,7 +162,7 @@ impl<'a> Handover<'a> {
         }
     }
 
-    /// Waits until the server is no longer master, or that takes too long.
+    /// Waits a limited time until the server is no longer master.
     async fn await_effect(&self) {
         let begun = Instant::now();
         while begun.elapsed() < EFFECT_PATIENCE {
@@ -175,7 +174,7 @@ impl<'a> Handover<'a> {
         }
     }
 
-    /// Gives the order to whichever Duke answers.
+    /// Sends the request to whichever Duke answers.
     async fn ask(&mut self) -> Reply {
         let answered = timeout(ANSWER_PATIENCE, self.order()).await;
         let (reply, text) = match answered {

@@ -1,11 +1,13 @@
-//! What the kubelet asks: `/ready`, whether the server may be counted on. Monitoring asks for `/metrics`, the operator for
-//! `/passwords`: which ones everybody in the pod goes by, and for `/lineage`: where the server's data comes from.
-//! It reads incidents and disk space from `/status` and the gate's state from `/gate`, and
-//! announces a switchover to the relay with `/prepare-switchover`. `/delay-stop` keeps a stopping master serving.
-//! The replicas' agents ask for `/fork-turn`.
+//! The agent's HTTP endpoints.
 //!
-//! The operator's pages are told only for a [ticket](duke_proof::ticket). No request changes data or roles. Requests, connections
-//! and the time they take are bounded.
+//! - The kubelet probes `/ready`, and Prometheus scrapes `/metrics`.
+//! - The operator reads `/passwords` (the pod's active passwords), `/lineage` and `/runs` (the origin of the data), `/status`
+//!   (incidents and disk space), `/gate` and `/one-pod`. It announces a switchover to the relay with `/prepare-switchover`, and
+//!   keeps a stopping master serving with `/delay-stop`.
+//! - The replicas' agents request `/fork-turn`.
+//!
+//! All but `/ready` and `/metrics` require a [ticket](duke_proof::ticket). No request changes data or roles. The size of requests
+//! and the number and duration of connections are limited.
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -28,42 +30,41 @@ use self::passwords::Passwords;
 
 pub mod passwords;
 
-/// How old the answer may be that `/ready` goes by; a newer one is asked for otherwise.
+/// The maximum age of the server's last reply that `/ready` uses without querying it again.
 const AGE: Duration = Duration::from_millis(200);
-/// How long `/ready` waits for a newer answer. The kubelet waits a second.
+/// How long `/ready` waits for a fresh reply. The kubelet's timeout is a second.
 const PATIENCE: Duration = Duration::from_millis(400);
-/// From one look at the server to the next meanwhile.
+/// The interval between checks while a negative answer is delayed.
 const LOOK: Duration = Duration::from_millis(50);
 /// How long a connection may last.
 const CONNECTION_PATIENCE: Duration = Duration::from_secs(5);
 /// How long one request to `/delay-stop` keeps a stopping master waiting for a replica.
 const STOP_DELAY: Duration = Duration::from_secs(10);
-/// Rest after the port could not be listened on.
+/// The delay after a failure to bind the port.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// What requests are answered from.
+/// The state from which requests are answered.
 #[derive(Debug)]
 pub struct Endpoints {
-    /// The pod's address, for which tickets are made out.
+    /// The pod's address, to which tickets are bound.
     pub host: IpAddr,
-    /// What is known of the server.
+    /// The server's observed state.
     pub monitor: Arc<Monitor>,
-    /// What monitoring is told.
+    /// The agent's metrics and status.
     pub metrics: Arc<Metrics>,
-    /// What the pod goes by.
+    /// The pod's active passwords.
     pub passwords: Arc<Passwords>,
-    /// Where the server's data comes from, if that is noted.
+    /// The origin of the server's data, if the agent records it.
     pub lineage: Option<Arc<lineage::Keeper>>,
-    /// Who stands in for the server, if anybody can.
+    /// The relay that forwards clients to a new master, if it is enabled.
     pub relay: Option<Arc<Relay>>,
-    /// Whether the last answer to `/ready` was no.
+    /// Whether the last answer to `/ready` was negative.
     pub denied: AtomicBool,
 }
 
-/// Serves for ever: in clear, and by TLS if there is a `certificate`.
+/// Serves forever, in plaintext and also over TLS if there is a `certificate`.
 ///
-/// An address that cannot be listened on yet is tried again: the host's network may come up later
-/// than the process.
+/// Binding is retried, because the host's network may come up after the process has started.
 pub async fn serve(
     address: SocketAddr,
     certificate: Option<Arc<dyn ResolvesServerCert>>,
@@ -80,7 +81,7 @@ pub async fn serve(
     serve_at(listener, certificate, endpoints).await
 }
 
-/// The same at a port that is listened on already.
+/// Like [`serve`], on an existing listener.
 pub async fn serve_at(
     listener: TcpListener,
     certificate: Option<Arc<dyn ResolvesServerCert>>,
@@ -185,7 +186,7 @@ impl Endpoints {
         }
     }
 
-    /// Whether the server may be counted on, by an answer that is no older than `age`, if one comes in time.
+    /// The pod's readiness, judged by a reply of the server that is no older than `age`, if one arrives within `patience`.
     async fn look(&self, age: Duration, patience: Duration) -> Result<&'static str, String> {
         if let Some(reason) = self.metrics.status.gate.obstacle() {
             return Err(reason);

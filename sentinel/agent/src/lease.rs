@@ -1,23 +1,23 @@
-//! How long a master takes writes that others may never see.
+//! Fences a partitioned master by pausing its writes when its lease expires.
 //!
-//! A master that is cut off does not know that it was replaced: clients on its side go on writing there, and lose
-//! all of it when the network is back. Where a Pipeline bounds that (`spec.durability`; see [`authorisation`]), the master
-//! takes writes by a lease:
+//! A partitioned master does not know that it was replaced. Clients on its side keep writing, and lose those writes when the
+//! network recovers. If a Pipeline limits that loss (`spec.durability`; see [`authorisation`]), the master accepts writes only
+//! under a lease, which is renewed in either of two ways:
 //!
-//! - a majority of the Dukes renews it by naming this master;
-//! - without them, all other data nodes do by following it, since then nobody can have taken its place: an outage of
-//!   the Dukes alone stops nobody's writes. Each has to be in reach and lately heard: a master that was cut off still lists
-//!   a replica that was promoted meanwhile, for seconds after the network is back.
+//! - A majority of the Dukes reports this server as the master.
+//! - All other data servers still replicate from it, so none can have replaced it. An outage of the Dukes alone therefore stops
+//!   no writes. Each replica must be reachable and have acknowledged recently, because a master still lists a replica that was
+//!   promoted during a partition for seconds after the network recovers.
 //!
-//! When neither does, clients' writes wait, and reading goes on. They wait for a moment at a time (`CLIENT PAUSE`), so
-//! that an agent that ends leaves no server held.
+//! Otherwise writes wait, while reads continue. The agent repeats short `CLIENT PAUSE` commands, so the server does not stay
+//! paused if the agent dies.
 //!
 //! ```text
 //! renewed ── 200 ms ──> Dukes are asked ── 100 ms ──> replicas, too ── 300 ms ──> writes wait
 //! ```
 //!
-//! A renewal dates from the first of the answers that make it: whoever gave that may be out of reach when the last one comes.
-//! The last span is counted only while the agent runs and its server answers: a stall of either is no cut.
+//! A renewal counts from the first of its replies, because that peer may be unreachable by the time the last one arrives. The
+//! final 300 ms elapse only while the agent runs and its server answers, so a stall of either is not mistaken for a partition.
 
 mod authorisation;
 pub(crate) mod followers;
@@ -45,51 +45,51 @@ use crate::monitor::Monitor;
 use crate::readiness::Knowledge;
 use crate::settings::Settings;
 
-/// From the first answer of one renewal to the question for the next.
+/// The time from the first reply of one renewal to the query for the next.
 const RENEWAL: Duration = Duration::from_millis(200);
-/// From the first answer of one renewal until the replicas are asked as well.
+/// The time from the first reply of one renewal until the replicas are checked as well.
 const OVERDUE: Duration = Duration::from_millis(300);
 /// The rest of the lease is counted in ticks, so that a stall of the agent or of its server uses up only one of them.
 const TICK: Duration = Duration::from_millis(50);
 /// How many ticks an overdue lease still lasts.
 const TICKS: u32 = 6;
-/// Answers that are further apart renew nothing: with the ticks behind them, writes would be taken for more than 0.7 s.
+/// Replies that are further apart do not renew the lease. Together with the ticks, writes would be accepted for more than 0.7 s.
 const SPREAD_MAX: Duration = Duration::from_millis(380);
-/// So many questions in a row that fail are repeated after a tick: for as long as the lease and its first hold last.
+/// This many consecutive failed queries are retried after one tick, which covers the lease and its first pause.
 const QUICK_RETRIES: u32 = 20;
-/// When a replica is called a second time: the kernel repeats a first packet that was lost only after a second.
+/// The delay before a second connection attempt to a replica. The kernel retransmits a lost SYN only after a second.
 const SECOND_CALL: Duration = Duration::from_millis(100);
-/// How lately a replica has to have been heard, which acknowledges once a second. As with `min-replicas-max-lag 2`.
+/// How recent a replica's last acknowledgement must be. It sends one every second, and this equals `min-replicas-max-lag 2`.
 const SILENCE_MAX: Duration = Duration::from_secs(3);
-/// From one question to the next where nothing is bounded, which may change at any time.
+/// The interval between queries while fencing is off, which may change at any time.
 const LOOK: Duration = Duration::from_secs(5);
-/// From one look for the Dukes to the next while the server is no master.
+/// The interval between refreshes of the Dukes' addresses while the server is a replica.
 const REST: Duration = Duration::from_mins(1);
-/// For how long the connection by which writes are held may be idle.
+/// The interval between pings on the connection that pauses writes.
 const KEEP_ALIVE: Duration = Duration::from_secs(20);
-/// The shortest hold. Writes are held for as long again as the lease has been over, so a short lapse costs little.
+/// The shortest pause. Each pause lasts as long as the lease has been expired, so a short lapse costs little.
 const HOLD_MIN: Duration = Duration::from_millis(500);
-/// The longest hold, which outlasts stalls of the agent.
+/// The longest pause, which outlasts a stall of the agent.
 const HOLD_MAX: Duration = Duration::from_secs(2);
-/// From one hold to the next.
+/// The interval at which the pause is renewed.
 const HOLD_PERIOD: Duration = Duration::from_millis(100);
 
-/// What is logged when writes wait.
+/// The log message when writes are paused.
 const WAIT: &str =
     "pausing writes: neither a majority of the Dukes nor all replicas confirm this master";
 
-/// The lease of one server, by which it takes writes while it is master.
+/// The lease under which a server accepts writes while it is master.
 #[derive(Debug)]
 pub(crate) struct Lease {
     dukes: Dukes,
-    /// The file that says how many replicas have to follow until the Dukes are heard.
+    /// The file that gives the required number of replicas until the Dukes have been reached.
     followers: Option<PathBuf>,
     link: KeptLink,
     metrics: Arc<Metrics>,
 }
 
 impl Lease {
-    /// For the server of these settings.
+    /// Creates the lease for the server in these settings.
     pub(crate) fn new(settings: &Settings, dukes: Dukes, metrics: Arc<Metrics>) -> Self {
         Self {
             dukes,
@@ -99,10 +99,10 @@ impl Lease {
         }
     }
 
-    /// Renews it as long as the server is master, each time that it is.
+    /// Renews and enforces the lease whenever the server is master.
     pub(crate) async fn run(&self, monitor: &Monitor) -> ! {
-        // The mandate outlasts changes of role. A new master has the same data nodes around it as the one before, and may be cut off
-        // before it hears of them; a deposed one may be given its role back by a leader that is cut off with it.
+        // The authorisation outlasts role changes. A new master has the same data servers as the previous one, and may be
+        // partitioned before it learns of them. A demoted master may get its role back from a leading Duke in the same partition.
         let authorisation = watch::Sender::new(Authorisation::default());
         loop {
             tokio::select! {
@@ -127,11 +127,12 @@ impl Lease {
         }
     }
 
-    /// Learns now and then where the Dukes are, and which replicas it has to have as master: when the server becomes master
-    /// their name may not be found. Dukes of a new group may not know either yet, and are soon asked again.
+    /// Periodically learns the Dukes' addresses and the replicas that this server would need as master, because DNS may be down
+    /// when it is promoted. Retries sooner at first, since the Dukes of a new group may not know either yet.
     async fn look_around(&self, authorisation: &watch::Sender<Authorisation>) -> ! {
         if authorisation.borrow().is_heard() {
-            // A reign has just ended. The report of the server's end and the relay need the same connections, and clients wait for them.
+            // The server has just stopped being master. The exit report and the relay need the same connections, and clients wait
+            // for them.
             sleep(PATIENCE).await;
         }
         let mut pause = PATIENCE;
@@ -145,9 +146,9 @@ impl Lease {
         }
     }
 
-    /// Keeps asking the Dukes who is master, and passes on what a majority says.
+    /// Keeps asking the Dukes for the master, and updates the authorisation from the majority's answer.
     ///
-    /// It begins with a pause: a new master's Dukes are busy with its clients, and may not name it yet.
+    /// It pauses first, because a new master's Dukes are busy with its clients and may not report it yet.
     async fn ask_dukes(&self, authorisation: &watch::Sender<Authorisation>) -> ! {
         let (mut pause, mut failures) = (RENEWAL, 0_u32);
         loop {
@@ -175,14 +176,14 @@ impl Lease {
             pause = match (failures, authorisation.replicas()) {
                 (0, None) => LOOK,
                 (0, Some(_)) => RENEWAL.saturating_sub(authorisation.spread()),
-                // Whoever refuses at once may answer a moment later.
+                // A Duke that refuses at once may answer a moment later.
                 (1..=QUICK_RETRIES, _) => TICK,
                 _ => PATIENCE,
             };
         }
     }
 
-    /// Sees that the server is connected to before it is full, and stays so although it may end idle connections.
+    /// Connects to the server before it can reach `maxclients`, and keeps the connection from timing out.
     async fn keep_link(&self) -> ! {
         loop {
             let is_connected = self.answers_ping().await;
@@ -198,7 +199,7 @@ impl Lease {
         }
     }
 
-    /// Holds clients' writes whenever a term ends before the Dukes or the replicas have begun another one.
+    /// Pauses clients' writes whenever the lease expires before the Dukes or the replicas have renewed it.
     async fn enforce(&self, mut terms: watch::Receiver<Authorisation>) -> ! {
         let (authorisation, mut term_age) = (terms.clone(), Duration::ZERO);
         loop {
@@ -225,8 +226,8 @@ impl Lease {
         }
     }
 
-    /// Waits until all replicas that there have to be follow the server, and the Dukes name no other master. Once the
-    /// lease has `ended` they have to be heard anew. Returns how far apart their answers were.
+    /// Waits until all required replicas follow the server, and the Dukes report no other master. Once the lease has `ended`, only
+    /// newer acknowledgements count. Returns the time between the replicas' first and last answer.
     async fn wait_for_followers(
         &self,
         authorisation: &watch::Receiver<Authorisation>,
@@ -241,7 +242,7 @@ impl Lease {
             let end = ended.get();
             let lately = end.map_or(SILENCE_MAX, |end| end.elapsed().min(SILENCE_MAX));
             let spread = self.call_followers(&replicas, lately).await;
-            // The lease may have ended while they were called.
+            // The lease may have expired during the check.
             let stands = end == ended.get() && !authorisation.borrow().is_refuted();
             if let Some(spread) = spread.filter(|it| stands && *it <= SPREAD_MAX) {
                 return spread;
@@ -250,17 +251,17 @@ impl Lease {
         }
     }
 
-    /// How far apart the answers of these replicas are, if they all follow and are in reach.
+    /// The time between the replicas' first and last answer, if all of them follow the server and are reachable.
     async fn call_followers(&self, replicas: &Replicas, lately: Duration) -> Option<Duration> {
         let info = self.link.order(&["INFO", "replication"]).await.ok()?;
         let in_sync = info.as_text().map(|text| followers::read(text, lately));
         let mut in_sync = in_sync.unwrap_or_default();
         if !replicas.hosts.is_empty() {
-            // Whoever else follows cannot be made master, and need not be in reach.
+            // Other replicas cannot be promoted, and need not be reachable.
             let own = self.dukes.announced.ip();
             in_sync.retain(|replica| replica.ip() == own || replicas.hosts.contains(&replica.ip()));
         }
-        // One that is on its way out of the group may still follow, and stands in for nobody.
+        // A replica that is leaving the group may still follow, but does not replace a required one.
         let follows = |host: &IpAddr| in_sync.iter().any(|replica| replica.ip() == *host);
         if in_sync.len() < replicas.count || !replicas.hosts.iter().all(follows) {
             return None;
@@ -268,7 +269,7 @@ impl Lease {
         call_all(&in_sync).await
     }
 
-    /// Lets an overdue lease run out, and has clients' writes wait from then on.
+    /// Lets an overdue lease expire, and pauses clients' writes from then on.
     async fn expire(
         &self,
         authorisation: &watch::Receiver<Authorisation>,
@@ -277,7 +278,7 @@ impl Lease {
         let mut ticks = interval_at(Instant::now() + TICK, TICK);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
         for _ in 0..TICKS {
-            // A server that does not answer is most likely stalled for its clients, too, and cannot tell who follows it.
+            // A server that does not answer is most likely stalled for its clients too, and cannot list its replicas.
             while !self.answers_ping().await {
                 sleep(TICK).await;
             }
@@ -301,7 +302,7 @@ impl Lease {
                     was_refused = true;
                     warn!(%error, "cannot pause writes");
                 }
-                // A server that is busy or starting hears of the next one.
+                // A server that is busy or starting gets the next pause.
                 Err(_) => {}
             }
             sleep(HOLD_PERIOD).await;
@@ -309,8 +310,8 @@ impl Lease {
     }
 }
 
-/// Connects to all these replicas: a master takes one that was cut off for a follower for some time. Returns the time from the
-/// first answer to the last; nothing if one does not come.
+/// Connects to all these replicas, because a master still lists a partitioned one for some time. Returns the time from the first
+/// connection to the last, or `None` if one fails.
 async fn call_all(replicas: &BTreeSet<SocketAddr>) -> Option<Duration> {
     let connect = |replica: &SocketAddr| timeout(PATIENCE, call(replica.to_string()));
     let mut attempts: JoinSet<_> = replicas.iter().map(connect).collect();

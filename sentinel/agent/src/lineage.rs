@@ -1,23 +1,23 @@
-//! From which streams of writes a server has its data, and how it keeps that, noted beside the data.
+//! Records the replication history of a server's data, and how the data is persisted, in a file in the data directory.
 //!
-//! A server forgets this with its process: a log of all writes names no stream, and a snapshot only the last one. Where a
-//! group is made anew over the volumes of one that is gone, nothing else tells whose data is the newest. The operator asks
-//! for it when it looks for a master.
+//! A *stream* is the sequence of writes under one replication ID. A server loses its history when it exits: an AOF records no
+//! replication ID, and an RDB file only the last one. When a group is recreated on retained volumes, only this file shows which
+//! volume has the newest data. The operator reads it when it selects a master.
 //!
-//! The note names no stream of which the disk's log has nothing. A replica that was given a copy writes its log anew, and until
-//! that is done the disk has what was there before. A server that became master in its last moment may have left no more than a
-//! snapshot that names a stream of which the note knows nothing: that one is the newest.
+//! The file lists no stream that is missing from the AOF on disk. After a full sync a replica rewrites its AOF, and until then
+//! the disk has the earlier data. A server that was promoted just before it stopped may have left only a snapshot whose stream
+//! the file does not list. That stream is then the newest.
 //!
-//! Pods that stop together hand the master's role on among themselves, and a promotion that comes to nothing leaves a stream
-//! beside the one that the group went on with. Offsets show that nothing was written there:
+//! Pods that stop together pass the master role among themselves, and an abandoned promotion leaves a stream that branches off
+//! the group's history. Offsets show that such a stream has no writes:
 //!
 //! ```text
 //! master log c=107 b:107 a:93 z      The data ends at offset 107 of c, which is all that it has of b: c added nothing.
 //!                                    It has a up to 93. Nothing is known of z but that it is older.
 //! ```
 //!
-//! Offsets behind a `:` are those of the server's memory: a snapshot may be older, and says so itself. The operator is told
-//! `intact` and run ids behind the note if the data has all that these processes had.
+//! An offset after `:` describes the server's memory. A snapshot may be older, and records its own offset. `/lineage` appends
+//! `intact` and a list of run IDs if the data has every write of those processes.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -38,40 +38,40 @@ pub(crate) mod log;
 mod runs;
 pub(crate) mod snapshot;
 
-/// The file beside the data.
+/// The lineage file, in the data directory.
 pub(crate) const NOTE: &str = "lineage";
 /// The errors of a full disk.
 const FULL: [io::ErrorKind; 2] = [io::ErrorKind::StorageFull, io::ErrorKind::QuotaExceeded];
 /// The unit of `st_blocks`.
 const BLOCK_BYTES: u64 = 512;
-/// How many streams are remembered: each failover begins one.
+/// How many replication IDs are kept. Each failover adds one.
 const STREAMS_MAX: usize = 100;
 
-/// Where a server's data comes from.
+/// The replication history of a server's data.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Lineage {
-    /// Whether the server was master of the newest stream, and so has all that was ever written there.
+    /// Whether the server was the master of the newest stream, and therefore has all of its writes.
     pub(crate) is_master: bool,
-    /// Whether it keeps a log of all writes that is whole on its disk.
+    /// Whether the server has a complete AOF on disk.
     pub(crate) keeps_log: bool,
-    /// The names of the streams, the newest first.
+    /// The replication IDs, newest first.
     streams: Vec<String>,
-    /// Up to which offset the data has these streams, at least.
+    /// For each stream, an offset that the data has at least reached.
     reached: BTreeMap<String, u64>,
-    /// Whether the data ends at that offset of the newest stream: its server was stopped there, in good order.
+    /// Whether the data ends exactly at that offset of the newest stream, because the server stopped cleanly there.
     has_ended: bool,
 }
 
 impl Lineage {
-    /// What stands in a folder.
+    /// Reads the lineage file in a directory.
     pub(crate) fn read(folder: &Path) -> Option<Self> {
         Self::parse(&fs::read_to_string(folder.join(NOTE)).ok()?)
     }
 
-    /// Writes it into a folder, as a file that is whole whenever it is there.
+    /// Writes the lineage file.
     ///
-    /// A master's log goes first. With `appendfsync everysec` it may lack, for a second after its promotion, what other disks had
-    /// confirmed; and the operator takes it for complete by this note.
+    /// A master's AOF is synced first. With `appendfsync everysec`, it can lack writes that other disks had confirmed for a second
+    /// after the promotion, and this file makes the operator treat it as complete.
     fn write(&self, folder: &Path) -> io::Result<()> {
         if self.is_master && self.keeps_log {
             log::sync(folder)?;
@@ -79,7 +79,7 @@ impl Lineage {
         store(&folder.join(NOTE), &self.text())
     }
 
-    /// Reads `master` or `replica`, `log` or `snapshots`, and the streams.
+    /// Parses `master` or `replica`, then `log` (AOF) or `snapshots`, then the streams.
     pub(crate) fn parse(text: &str) -> Option<Self> {
         let mut words = text.split_whitespace();
         let is_master = match words.next()? {
@@ -116,13 +116,13 @@ impl Lineage {
         format!("{role} {kept} {}", streams.join(" "))
     }
 
-    /// Whether it says more than another note, apart from offsets: those change with every write.
+    /// Whether two lineages differ in more than their offsets, which change with every write.
     fn differs_from(&self, other: &Self) -> bool {
         let gist = |it: &Self| (it.is_master, it.keeps_log, it.has_ended);
         gist(self) != gist(other) || self.streams != other.streams
     }
 
-    /// What a folder says of the data in it.
+    /// The lineage of the data in a directory: the file's content, corrected for an AOF or snapshot that is newer.
     fn find(folder: &Path) -> Option<Self> {
         let mut noted = Self::read(folder)?;
         noted.has_ended &= !is_logged_since(folder);
@@ -135,7 +135,7 @@ impl Lineage {
         })
     }
 
-    /// The same of data that may go on behind the offset that is noted.
+    /// This lineage, for data that may continue beyond the recorded offset.
     fn going_on(self) -> Self {
         Self {
             has_ended: false,
@@ -143,10 +143,10 @@ impl Lineage {
         }
     }
 
-    /// The same after the server has saved a snapshot at this position, in the newest stream or in one that is not noted.
+    /// This lineage after a snapshot at this position, in the newest stream or in an unrecorded one.
     fn continued_to(mut self, Position { stream, offset }: Position) -> Self {
         if !self.streams.contains(&stream) {
-            // Unless it is where it was seen last, a copy may have replaced what it had.
+            // Unless the data is at its last known offset, a full sync may have replaced it.
             let seen = self.streams.first().and_then(|last| self.reached.get(last));
             if seen != Some(&offset) {
                 self.reached.clear();
@@ -159,7 +159,7 @@ impl Lineage {
         self
     }
 
-    /// The same after the server has saved this snapshot as the last thing that it did; nothing if that is older than the note.
+    /// This lineage after the server's final snapshot. Returns `None` if the snapshot is older than the lineage.
     fn ended_at(&self, last: Position) -> Option<Self> {
         let has_passed = |reached: &u64| *reached > last.offset;
         let is_older = match self.streams.iter().position(|name| *name == last.stream) {
@@ -173,7 +173,7 @@ impl Lineage {
         })
     }
 
-    /// What is to be noted when a server says this in `INFO`; the same if that is nothing new.
+    /// The lineage to record after this reply to `INFO`.
     fn after(known: Option<&Self>, info: &str) -> Option<Self> {
         let without_log = |known: &Self| Self {
             keeps_log: false,
@@ -182,7 +182,7 @@ impl Lineage {
             ..known.clone()
         };
         if field(info, "master_sync_in_progress") == Some("1") {
-            // Its log is that of what it had before the copy, until it is written anew.
+            // The AOF holds the data from before the full sync until it has been rewritten.
             return known.map(without_log);
         }
         let Some(seen) = Look::read(info) else {
@@ -192,9 +192,9 @@ impl Lineage {
         let before = seen.before.as_ref().map(|before| &before.stream);
         let mut streams = known.map(|known| known.streams.clone()).unwrap_or_default();
         let mut reached = known.map(|known| known.reached.clone()).unwrap_or_default();
-        // It was given nothing but what came after that.
+        // Whether the new stream continues the newest recorded one, without a full sync.
         let goes_on = before.is_some() && before == streams.first();
-        // What it got before its promotion may not have reached the log's files yet.
+        // Writes received before a promotion may not have reached the AOF yet.
         let was_master = known.is_some_and(|it| it.is_master) && streams.first() == Some(stream);
         let had_log = known.is_some_and(|known| known.keeps_log);
         let keeps_log = match log {
@@ -203,19 +203,19 @@ impl Lineage {
             Log::BeingWritten => had_log && (goes_on || streams.first() == Some(stream)),
         };
         match streams.iter().position(|one| one == stream) {
-            // It has read data that is older than the newest it ever had.
+            // The server has loaded data that is older than the newest it once had.
             Some(at) => drop(streams.drain(..at)),
-            // A snapshot of the copy says itself where it is from.
+            // The disk lacks the synced data so far. A snapshot of it records its own replication ID.
             None if log == Log::BeingWritten && !goes_on => return known.map(without_log),
             None => {
                 let before = before.filter(|before| !streams.contains(before));
                 streams.splice(0..0, std::iter::once(stream).chain(before).cloned());
                 streams.truncate(STREAMS_MAX);
-                // A copy has replaced whatever it had.
+                // After a full sync, the earlier offsets no longer describe the data.
                 reached.retain(|_, _| goes_on);
             }
         }
-        // An older stream cannot go further than where the data went on from it.
+        // An older stream cannot extend beyond the offset at which the data left it.
         let fork = seen.before.as_ref().unwrap_or(&seen.now).offset;
         reached.retain(|name, offset| streams.contains(name) && *offset <= fork);
         let positions = [seen.now].into_iter().chain(seen.before);
@@ -263,39 +263,41 @@ fn overwrite(path: &Path, text: &str) -> io::Result<()> {
     file.sync_all()
 }
 
-/// Whether the log in a folder may have been written to after the note.
+/// Whether the AOF may have been written after the lineage file.
 fn is_logged_since(folder: &Path) -> bool {
     let noted = modified(&folder.join(NOTE));
     !log::last_written(folder).is_ok_and(|logged| logged <= noted)
 }
 
-/// A server's log of all writes.
+/// The state of a server's AOF.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum Log {
-    /// It keeps none.
+    /// The AOF is off.
     None,
-    /// Its disk has all of it.
+    /// The AOF on disk is complete.
     Whole,
-    /// It is written anew, or could not be: if it is the first one, the disk has not all of it.
+    /// A rewrite is running, scheduled or has failed. If it is the first one, the AOF on disk is incomplete.
     BeingWritten,
 }
 
-/// What a server says of itself.
+/// The replication and persistence state from one reply to `INFO`.
 #[derive(Debug, Eq, PartialEq)]
 struct Look {
     is_master: bool,
     now: Position,
-    /// Where it left the stream that this one goes on from.
+    /// The position at which the server left its previous stream.
     before: Option<Position>,
-    /// Whether its offset moves with every write: that of a master which keeps no backlog does not.
+    /// Whether the offset advances with every write. It does not on a master without a backlog.
     counts_writes: bool,
     log: Log,
-    /// Whether it keeps writes from its log while an `fsync` is under way, as with `appendfsync everysec` for up to two seconds.
+    /// Whether the server holds writes back from the AOF during an `fsync`, which `appendfsync everysec` does for up to two
+    /// seconds.
     postpones_log: bool,
 }
 
 impl Look {
-    /// Reads `INFO replication` and `INFO persistence`; nothing while it is neither master nor in sync with one.
+    /// Parses `INFO replication` and `INFO persistence`. Returns `None` while the server is loading, or is neither master nor in
+    /// sync.
     fn read(info: &str) -> Option<Self> {
         let field = |name: &str| field(info, name);
         let is_set = |name: &str| field(name) == Some("1");
@@ -305,7 +307,7 @@ impl Look {
             return None;
         }
         let is_name = |name: &&str| name.bytes().any(|byte| byte != b'0');
-        // The second offset is that of the first byte which the stream before does not share.
+        // `second_repl_offset` is the first byte that the previous stream does not share.
         let position = |name: &str, offset: &str, beyond: u64| {
             Some(Position {
                 stream: field(name).filter(is_name)?.to_owned(),

@@ -1,10 +1,9 @@
-//! One connection to the server or to a Duke: be let in, ask, and see the other side go.
+//! One RESP connection to a data server or a Duke: login, requests, and detection of its end.
 //!
-//! Data servers are told the password, as they have to be. A Duke is somewhere in the network: agent and
-//! Duke prove to each other that they know it.
+//! A data server gets the password with `AUTH`, because it supports nothing else. With a Duke, both sides prove that they know the
+//! password without sending it.
 //!
-//! Sets no time limits: whoever calls gives up when it has waited long enough. What the
-//! other side says is bounded, and trusted in nothing.
+//! Callers must apply their own timeouts. Replies are untrusted, and their size is limited.
 
 use std::fmt::Debug;
 use std::fs;
@@ -28,40 +27,40 @@ pub(crate) mod kept;
 pub(crate) mod orphan;
 pub(crate) mod tls;
 
-/// The agent's name, at the server and at the Dukes.
+/// The agent's user name at the server and at the Dukes.
 pub(crate) const USER: &str = "agent";
-/// The most that is kept of what the other side said, in characters.
+/// The maximum length of a peer's message that is kept, in characters.
 const TEXT_MAX: usize = 200;
 /// Bytes that are read at a time.
 const CHUNK: usize = 4096;
-/// Of what anybody in the network may say.
+/// The reply limit for untrusted peers.
 const LIMIT: ReplyLimit = ReplyLimit {
     depth: 4,
     values: 4096,
     reply_bytes: 64 * 1024,
 };
-/// Of the agent's own server: enough for the rules of as many users as a Pipeline may have.
+/// The reply limit after a login at a data server. It fits the ACL rules of as many users as a Pipeline may have.
 const SERVER_LIMIT: ReplyLimit = ReplyLimit {
     reply_bytes: 2 * 1024 * 1024,
     ..LIMIT
 };
 
-/// Why a connection is of no more use.
+/// Why a connection or a request failed.
 #[derive(Debug, Error)]
 pub(crate) enum LinkError {
     /// The other side closed it.
     #[error("the connection was closed")]
     Closed,
-    /// The operating system says so.
+    /// An I/O error.
     #[error(transparent)]
     Io(#[from] io::Error),
-    /// What came is not the protocol.
+    /// The reply is not valid RESP, or is too large.
     #[error(transparent)]
     Protocol(#[from] ReplyError),
-    /// The user was not let in; the text is the other side's.
+    /// The login or the command was refused, with the reason.
     #[error("{0}")]
     Refused(String),
-    /// Something came that nobody asked for; the text is the other side's, if it is an error.
+    /// An unrequested message arrived, with its text if it has one.
     #[error("unexpected message: {0}")]
     Unasked(String),
     /// The password file cannot be read.
@@ -69,7 +68,7 @@ pub(crate) enum LinkError {
     Unreadable {
         /// The file.
         path: PathBuf,
-        /// What the operating system said.
+        /// The I/O error.
         source: io::Error,
     },
 }
@@ -80,14 +79,14 @@ impl LinkError {
         matches!(self, Self::Refused(text) if text.starts_with("ERR max number of clients"))
     }
 
-    /// Whether nobody listens there.
+    /// Whether no process listens at the address.
     pub(crate) fn is_absence(&self) -> bool {
         let absent = [io::ErrorKind::ConnectionRefused, io::ErrorKind::NotFound];
         matches!(self, Self::Io(error) if absent.contains(&error.kind()))
     }
 }
 
-/// What carries bytes both ways.
+/// A bidirectional byte stream.
 pub(crate) trait Transport: AsyncRead + AsyncWrite + Debug + Send + Unpin {}
 
 impl<T: AsyncRead + AsyncWrite + Debug + Send + Unpin> Transport for T {}
@@ -115,7 +114,7 @@ impl Link {
         })
     }
 
-    /// Shakes hands with a Duke, before anything else is said.
+    /// Performs the TLS handshake with a Duke. Call it before sending any request.
     pub(crate) async fn encrypt(self, tls: &Tls) -> io::Result<Self> {
         Ok(Self {
             stream: Box::new(tls.handshake(self.stream).await?),
@@ -158,7 +157,7 @@ impl Link {
     pub(crate) async fn log_in(mut self, users: &Path) -> Result<Self, LinkError> {
         self.decoder = ReplyDecoder::new(SERVER_LIMIT);
         let mut refusal = LinkError::Refused("the agent has no password".to_owned());
-        // A server that was started with files of another time may know only one of them.
+        // A server that started before or after a password rotation may know only one of them.
         for password in passwords(users)? {
             match self.order(&["AUTH", USER, &password]).await {
                 Ok(_) => {
@@ -173,7 +172,7 @@ impl Link {
         Err(refusal)
     }
 
-    /// Sends one request that is obeyed or refused; returns its reply.
+    /// Sends one command and returns its reply. An error reply becomes [`LinkError::Refused`].
     pub(crate) async fn order(&mut self, words: &[&str]) -> Result<Frame, LinkError> {
         let reply = self.ask_one(words).await?;
         match reply.as_error() {
@@ -182,7 +181,7 @@ impl Link {
         }
     }
 
-    /// Proves to a Duke of `group` that the agent of the server `name` knows its password, and has it prove the same.
+    /// Authenticates to a Duke of `group` as the agent of the server `name`, and verifies the Duke's proof.
     pub(crate) async fn prove(
         &mut self,
         users: &Path,
@@ -220,7 +219,7 @@ impl Link {
         reply.ok_or(LinkError::Closed)
     }
 
-    /// Sends all requests at once; returns as many replies, in order. Replies that were given up on are waited out first.
+    /// Pipelines the requests, and returns their replies in order. First discards the replies to cancelled requests.
     pub(crate) async fn ask(&mut self, requests: &[&[&str]]) -> Result<Vec<Frame>, LinkError> {
         self.replies().await?;
         self.send(requests).await?;
@@ -261,7 +260,7 @@ impl Link {
         }
     }
 
-    /// Waits, between two questions, until the connection ends. Whatever is said meanwhile ends it.
+    /// Waits until an idle connection ends. Any incoming message counts as its end.
     pub(crate) async fn end(&mut self) -> LinkError {
         loop {
             match self.decoder.decode(&mut self.buffer) {
@@ -287,7 +286,7 @@ impl Link {
     }
 }
 
-/// The passwords that are in the folder now, the one to log in with first: they may have been changed.
+/// Reads the agent's current passwords, which may have changed. The first is the preferred one.
 pub(crate) fn passwords(users: &Path) -> Result<Vec<String>, LinkError> {
     let path = users.join(USER);
     let text =
@@ -295,7 +294,7 @@ pub(crate) fn passwords(users: &Path) -> Result<Vec<String>, LinkError> {
     Ok(duke_proof::passwords(&text).map(str::to_owned).collect())
 }
 
-/// Why somebody is no Duke that knows the agent.
+/// The error for a peer that failed the authentication.
 fn refused(reply: &Frame) -> LinkError {
     let told = reply.as_error().map(shown);
     LinkError::Refused(
@@ -303,7 +302,7 @@ fn refused(reply: &Frame) -> LinkError {
     )
 }
 
-/// What the other side said, fit for a log and an answer.
+/// A peer's text without control characters, and shortened for logs and responses.
 pub(crate) fn shown(text: &Bytes) -> String {
     String::from_utf8_lossy(text)
         .chars()
@@ -312,7 +311,7 @@ pub(crate) fn shown(text: &Bytes) -> String {
         .collect()
 }
 
-/// Where connections come from but in unit tests, whose time only goes on in memory.
+/// The real network. Unit tests replace it with in-memory connections, which work with a paused clock.
 #[cfg(not(test))]
 mod network {
     use std::io;
@@ -324,8 +323,8 @@ mod network {
 
     use super::Transport;
 
-    /// Held by the one look-up that may be under way. Look-ups block a thread and cannot be given up: while no names are
-    /// served they would pile up before all that needs the disk, the server's start included.
+    /// Allows one DNS lookup at a time. A lookup blocks a thread and cannot be cancelled, so during a DNS outage they would queue
+    /// ahead of all disk work, including the server's start.
     static LOOK_UP: Mutex<()> = Mutex::const_new(());
 
     /// Connects to `HOST:PORT`, or to a socket by its path.

@@ -7,12 +7,12 @@ use anyhow::Context as _;
 use duke_agent::settings::{self, Arguments, USAGE};
 use tracing_subscriber::filter::LevelFilter;
 
-/// Threads for all that blocks: one looks up the Dukes' addresses while another writes to a disk that may hang.
+/// Threads for blocking work. One can resolve the Dukes' name while another writes to a disk that hangs.
 const BLOCKING_THREADS: usize = 2;
 
 fn main() -> ExitCode {
     obey().unwrap_or_else(|error| {
-        // To whom else could a failure to print be told?
+        // A failure to print the error cannot be reported anywhere.
         drop(writeln!(stderr(), "{error:#}"));
         ExitCode::FAILURE
     })
@@ -36,17 +36,17 @@ fn start(work: impl Future<Output = io::Result<ExitCode>>) -> anyhow::Result<Exi
     tracing_subscriber::fmt()
         .json()
         .flatten_event(true)
-        // To tell of a line that cannot be written would end the process, and the server with it.
+        // Reporting a failed log write could panic, which would end the agent and the server with it.
         .log_internal_errors(false)
         .with_max_level(LevelFilter::INFO)
         .init();
-    // One thread: everything waits nearly all the time.
+    // One thread suffices, because all tasks are idle nearly all the time.
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .max_blocking_threads(BLOCKING_THREADS)
         .build()?;
     let ended = runtime.block_on(work);
-    // A look-up that hangs must not hold up the end.
+    // A DNS lookup that hangs must not delay the exit.
     runtime.shutdown_background();
     Ok(ended?)
 }

@@ -1,4 +1,4 @@
-//! What monitoring is told of a data server's agent.
+//! The agent's Prometheus metrics.
 
 use std::sync::Arc;
 
@@ -32,7 +32,7 @@ impl Default for Metrics {
 }
 
 impl Metrics {
-    /// Everything at zero.
+    /// Registers all metrics with the value zero.
     #[must_use]
     pub fn new() -> Self {
         let mut metrics = Self {
@@ -98,34 +98,34 @@ impl Metrics {
         to.register("build", "The version of this agent", build);
     }
 
-    /// The server is started again.
+    /// Counts a restart of the server.
     pub(crate) fn restart_server(&self) {
         self.server_restarts.inc();
     }
 
-    /// The server takes writes by a lease from now on, or does no more.
+    /// Records whether the server accepts writes only under a lease.
     pub(crate) fn bound_writes(&self, are_bounded: bool) {
         self.writes_bounded.set(i64::from(are_bounded));
     }
 
-    /// Clients' writes wait from now on, or do no more.
+    /// Records whether the lease has paused clients' writes.
     pub(crate) fn stop_writes(&self, are_stopped: bool) {
         if self.writes_waiting.set(i64::from(are_stopped)) == 0 && are_stopped {
             self.writes_stopped.inc();
         }
     }
 
-    /// The agent begins to pass clients on.
+    /// Counts the start of a relay.
     pub(crate) fn begin_relay(&self) {
         self.relays.inc();
     }
 
-    /// A connection is passed on.
+    /// Counts a forwarded connection.
     pub(crate) fn relay_connection(&self) {
         self.relayed_connections.inc();
     }
 
-    /// All of it in Prometheus' text format, with what is known of the server at this moment.
+    /// All metrics in the text format, with the server's current readiness.
     #[must_use]
     pub fn text(&self, is_ready: bool) -> String {
         self.server_ready.set(i64::from(is_ready));

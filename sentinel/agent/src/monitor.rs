@@ -1,8 +1,8 @@
-//! Keeps one connection to the server open, and knows what the server last said of itself.
+//! Polls the local server with `PING` and `ROLE` on one connection, and publishes its last known state.
 //!
-//! Asks once a second, more often while it has no master, and at once when somebody needs a newer answer.
-//! One question is under way at a time, however many wait for its answer, so that nobody can have the server asked without end.
-//! A connection that was lost is made again at once, since every change of roles cuts all of them.
+//! It polls once a second, more often while the server is neither master nor in sync, and at once when a caller needs a fresh
+//! reply. Only one poll is in flight, however many callers wait, so HTTP requests cannot flood the server. A lost connection is
+//! reopened at once, because every role change closes all connections.
 
 pub(crate) mod upstream;
 
@@ -22,32 +22,32 @@ use crate::link::{Link, LinkError, orphan};
 use crate::readiness::{Answer, Astray, Contact, Knowledge, Replication, Role};
 use crate::settings::Server;
 
-/// From one question to the next, if nobody needs an answer sooner.
+/// The default polling interval.
 const PERIOD: Duration = Duration::from_secs(1);
-/// The same for a server that is neither master nor in sync. One that is seeded or gets its role back becomes master without an end of its
-/// connections, and has no lease until that is noticed.
+/// The interval for a server that is neither master nor in sync. A bootstrap or an aborted switchover makes it master without
+/// closing its connections, and it has no lease until the monitor notices.
 const PERIOD_UNATTACHED: Duration = Duration::from_millis(50);
 /// The longest period in Cluster mode, where gossip changes roles without closing connections.
 const PERIOD_CLUSTER: Duration = Duration::from_millis(250);
-/// From one attempt to connect to the next.
+/// The interval between connection attempts.
 const RETRY: Duration = Duration::from_millis(100);
-/// The same right after a connection ended that had stood.
+/// The shortest interval, right after a long-lived connection has ended.
 const RETRY_SOONEST: Duration = Duration::from_millis(1);
-/// The same, when the server did not let the agent in: its log remembers each attempt.
+/// The interval after a refused login, because the server logs each attempt.
 const REFUSED_RETRY: Duration = Duration::from_secs(1);
 /// How long connecting and logging in may take.
 const LOGIN_PATIENCE: Duration = Duration::from_secs(2);
-/// How long one answer may take until the connection is given up. A server that is held up answers
-/// what it was asked meanwhile, so this only has to end some time.
+/// The timeout for a reply, after which the monitor reconnects. It can be long, because a stalled server answers pending requests
+/// when it resumes.
 const ANSWER_PATIENCE: Duration = Duration::from_secs(10);
 
-/// What is known of the server, and how to have it asked.
+/// The server's last known state, and the means to refresh it.
 #[derive(Debug)]
 pub struct Monitor {
     server: Server,
     users: PathBuf,
     knowledge: watch::Sender<Knowledge>,
-    /// Somebody needs a newer answer.
+    /// Signals that a caller needs a fresh reply.
     wanted: Notify,
     /// When the server last showed activity without answering.
     active: Mutex<Option<Instant>>,
@@ -64,12 +64,12 @@ pub struct Monitor {
 /// Why a session with the server ended.
 struct Ended {
     contact: Contact,
-    /// From the beginning of the session to that of the next one, at least.
+    /// The minimum time from the start of this session to the start of the next.
     pause: Duration,
 }
 
 impl Monitor {
-    /// Of this server, at which the agent has the password in `users`.
+    /// Creates a monitor that logs in with the agent's password in `users`.
     #[must_use]
     pub fn new(server: Server, users: PathBuf) -> Self {
         Self {
@@ -85,7 +85,7 @@ impl Monitor {
         }
     }
 
-    /// The same, for a server that may run in Cluster mode.
+    /// Configures whether the server runs in Cluster mode.
     pub(crate) fn in_cluster_mode(mut self, is_shard: bool) -> Self {
         self.is_listed = is_shard.then(AtomicBool::default);
         self
@@ -98,14 +98,13 @@ impl Monitor {
         }
     }
 
-    /// What is known now.
+    /// The last known state.
     #[must_use]
     pub fn knowledge(&self) -> Knowledge {
         self.knowledge.borrow().clone()
     }
 
-    /// What is known after the server was asked no longer than `age` ago, or, if that takes longer
-    /// than `patience`, what is known then.
+    /// The state from a poll no older than `age`, or the last known state if that takes longer than `patience`.
     pub async fn look(&self, age: Duration, patience: Duration) -> Knowledge {
         let newest = Instant::now().checked_sub(age);
         let mut changes = self.knowledge.subscribe();
@@ -120,14 +119,14 @@ impl Monitor {
                 }
             }
         });
-        // Out of patience: an older answer has to do, and says its age.
+        // After a timeout, return the older state, which carries its own timestamp.
         drop(looked.await);
         self.knowledge()
     }
 
-    /// Waits until what is known of the server is like this.
+    /// Waits until the known state satisfies `is_like`.
     pub(crate) async fn wait_until(&self, is_like: impl Fn(&Knowledge) -> bool) {
-        // The other end is this monitor's own.
+        // This cannot fail, because the monitor owns the sender.
         drop(self.knowledge.subscribe().wait_for(is_like).await);
     }
 
@@ -178,14 +177,14 @@ impl Monitor {
         self.promoted.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Takes in what speaks against the server's own word, or that nothing does.
+    /// Records or clears the evidence that the server has lost its group.
     fn find_astray(&self, astray: Option<Astray>) {
         self.tell(|knowledge| knowledge.astray = astray);
     }
 
-    /// Asks the server for ever.
+    /// Polls the server forever.
     pub async fn run(&self) -> ! {
-        // When the last connection ended that had stood for a while.
+        // When the last long-lived connection ended.
         let mut last_end = Instant::now();
         loop {
             let begun = Instant::now();
@@ -193,7 +192,7 @@ impl Monitor {
             if begun.elapsed() >= RETRY {
                 last_end = Instant::now();
             } else if matches!(contact, Contact::Lost(_)) {
-                // Whoever takes the next one and ends it, too, may be dying, which shows within milliseconds.
+                // A server that accepts and then drops the next connection may be dying, which shows within milliseconds.
                 pause = last_end.elapsed().clamp(RETRY_SOONEST, pause);
             }
             self.tell(|knowledge| knowledge.fail(begun, contact));
@@ -201,7 +200,7 @@ impl Monitor {
         }
     }
 
-    /// From connecting to the end of the connection.
+    /// Connects, and polls until the connection ends.
     async fn session(&self, begun: Instant) -> Result<Infallible, Ended> {
         let entered = timeout(LOGIN_PATIENCE, Link::enter(&self.server, &self.users));
         let mut link = match entered.await {
@@ -236,7 +235,7 @@ impl Monitor {
             let is_full = matches!(answer, Answer::Unsaved(..));
             self.is_full.store(is_full, Ordering::Relaxed);
             self.tell(|knowledge| knowledge.learn(asked, answer));
-            // Only a master's end is reported.
+            // Only a master's exit is reported to the Dukes, so only its run ID is needed.
             if !has_run_id && self.knowledge.borrow().is_master() {
                 let run_id = read_run_id(&self.ask(&mut link, &[&["INFO", "server"]]).await?);
                 has_run_id = run_id.is_some();
@@ -273,7 +272,7 @@ impl Monitor {
         }
     }
 
-    /// Changes what is known; logs when the verdict changes with it.
+    /// Updates the known state, and logs any change of readiness.
     fn tell(&self, change: impl FnOnce(&mut Knowledge)) {
         self.knowledge.send_modify(|knowledge| {
             let now = Instant::now();

@@ -37,7 +37,7 @@ mod session;
 
 /// The file's name, in the directory of `--followers`.
 const FILE: &str = "one-pod";
-/// From one read of the file to the next.
+/// The interval between reads of the file.
 const PERIOD: Duration = Duration::from_millis(250);
 /// How long Sentinel clients are still answered after a withdrawal. kube-proxy may lead them here for another second.
 const LINGER: Duration = Duration::from_millis(1500);
@@ -205,7 +205,7 @@ impl OnePod {
         }
     }
 
-    /// Promotes each server once, when it has loaded its data. A role that it gets later is the operator's or a Duke's business.
+    /// Promotes each server process once, when it has loaded its data. Later role changes are left to the operator and the Dukes.
     async fn promote(&self, monitor: &Monitor) -> ! {
         let server = KeptLink::new(self.settings.server.clone(), self.settings.users.clone());
         let has_started =
@@ -276,7 +276,7 @@ impl OnePod {
                 if !has_replica {
                     sleep(LINGER).await;
                 }
-                // Subscribers reconnect, and then reach a Duke that can tell them of a switchover.
+                // Subscribers reconnect, and then reach a Duke that can notify them of a switchover.
                 *discovery = None;
                 info!("the Dukes answer Sentinel clients again");
             }

@@ -84,7 +84,7 @@ impl Persistence {
         set_aside.await
     }
 
-    /// Does what the server's state calls for. Returns whether it has changes that it will never write to its files.
+    /// Polls the server and runs the tasks that are due. Returns whether it has changes that it will never write to its files.
     async fn look(&self, server: &KeptLink) -> io::Result<bool> {
         let mut process = self.process.lock().await;
         let Some(look) = Look::take(server).await else {

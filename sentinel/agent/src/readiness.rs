@@ -1,10 +1,9 @@
-//! Whether a server may be counted on, by what it last said and how long ago: pure.
+//! Decides a pod's readiness from the server's last replies and their age. Does no I/O.
 //!
-//! A pod is ready while its server is a master, or a replica whose copy follows a master, and is not [`Astray`]. The two are
-//! not treated alike when nothing new is heard. A replica whose state is not known is unready soon,
-//! since whoever takes another pod away counts on its copy. A master stays ready through a stall: where
-//! a Service follows its readiness, taking it out would turn a stall of seconds into an
-//! outage. Whether a silent master is to be replaced is for the Dukes to decide.
+//! A pod is ready while its server is a master or a replica in sync, and is not [`Astray`]. The two roles differ when the server
+//! stops replying. A replica soon becomes unready, because the eviction of another pod relies on its copy of the data. A master
+//! stays ready through a short stall: if a Service follows its readiness, removing it would turn seconds of delay into an outage.
+//! The Dukes decide whether to replace an unresponsive master.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -15,54 +14,54 @@ use tokio::time::Instant;
 
 use crate::link::shown;
 
-/// How old an answer of a replica may be.
+/// The maximum age of a replica's last reply.
 pub const REPLICA_PATIENCE: Duration = Duration::from_secs(2);
-/// How long a master may say nothing. A script holds a server for five seconds before the server
-/// says that it is busy (`busy-reply-threshold`); one second more is for the answer to come.
+/// The maximum age of a master's last reply. A script blocks a server for five seconds before it replies `BUSY`
+/// (`busy-reply-threshold`), and one more second allows for that reply to arrive.
 pub const MASTER_PATIENCE: Duration = Duration::from_secs(6);
 /// What `/ready` returns for a replica.
 pub(crate) const IN_SYNC: &str = "replica in sync";
-/// Where a server looks for its master before it was given a role, and while it is to follow nobody: at its own host, at
-/// ports no higher than this. Some of these addresses tell Dukes more (`aside.rs` in their engine).
+/// The placeholder masters of a server that has no role yet or must not replicate: a loopback host, and a port up to this one. Some
+/// of these addresses carry further meaning for the Dukes (`aside.rs` in their engine).
 const NOBODY: (&[u8], i64) = (b"127.", 2);
 
-/// Whom a server follows, and how.
+/// The state of a replica's link to its master.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Replication {
-    /// It was told to follow nobody.
+    /// It points at a placeholder, and has no master.
     Nobody,
     /// It has no connection to its master.
     Down,
-    /// It is being given a copy.
+    /// A full sync is in progress.
     Copying,
-    /// It has a copy and follows.
+    /// It is connected and in sync.
     InSync,
 }
 
-/// What a server says that it is.
+/// The role that a server reports.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Role {
     /// A master, and how many replicas follow it.
     Master {
-        /// Those that have their copy.
+        /// The number of replicas that have finished their sync.
         replicas: usize,
     },
     /// A replica.
     Replica(Replication),
 }
 
-/// What a server's answers to PING and ROLE say.
+/// The meaning of a server's replies to `PING` and `ROLE`.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Answer {
-    /// A script holds the server up; it cannot say who it is.
+    /// A script blocks the server, so it cannot report its role.
     Busy,
-    /// It reads its data from its disk.
+    /// The server is loading its data.
     Loading,
-    /// It will not say, or says what no server does; with its words.
+    /// An error or an invalid reply, with its text.
     Refused(String),
-    /// Who it is.
+    /// The server's role.
     Role(Role),
-    /// Who it is, and its words for why it takes no writes: it cannot save its data.
+    /// The server's role, and the `MISCONF` error with which it refuses writes because it cannot persist its data.
     Unsaved(Role, String),
 }
 
@@ -78,7 +77,7 @@ impl Answer {
             match text.split(|byte| *byte == b' ').next() {
                 Some(b"BUSY") => return Self::Busy,
                 Some(b"LOADING") => return Self::Loading,
-                // PING is refused by replicas that may not serve stale data; ROLE tells the rest.
+                // A replica that may not serve stale data refuses `PING`, but still answers `ROLE`.
                 Some(b"MASTERDOWN") => {}
                 Some(b"MISCONF") => unsaved = Some(shown(text)),
                 _ => return Self::Refused(shown(text)),
@@ -124,64 +123,64 @@ fn read_role(reply: &Frame) -> Option<Role> {
     }
 }
 
-/// How the server can be reached.
+/// The state of the agent's connection to the server.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Contact {
-    /// It lets the agent in, or nothing else is known yet.
+    /// The agent is logged in, or has not tried yet.
     Open,
-    /// Nobody listens on its port.
+    /// No process listens at the server's address.
     Absent,
-    /// It does not let the agent in, or does not answer its questions; with the reason.
+    /// The server refuses the agent's login or commands, with the reason.
     Refused(String),
     /// The connection failed in another way; with the reason.
     Lost(String),
 }
 
-/// Why a server lacks the group's writes, although it says that it is master or in sync.
+/// Why a server lacks the group's writes, although it reports that it is master or in sync.
 #[derive(Clone, Copy, Debug, Eq, Error, PartialEq)]
 pub enum Astray {
     /// It is or follows a master that has been replaced.
     #[error("the server treats {former} as the master, but the Dukes report {named}")]
     Replaced {
-        /// Where that is.
+        /// The replaced master.
         former: IpAddr,
-        /// Where its successor is.
+        /// The master that the Dukes report.
         named: IpAddr,
     },
-    /// Nothing comes by its link.
+    /// The replica receives nothing on its replication link.
     #[error("the replica receives no data from its master")]
     Unheard,
 }
 
-/// Everything that is known of the server.
+/// The server's last known state.
 #[derive(Clone, Debug)]
 pub struct Knowledge {
-    /// The beginning of the last attempt to learn something that came to an end.
+    /// When the last completed poll or connection attempt began.
     pub checked: Option<Instant>,
-    /// How it can be reached.
+    /// The state of the connection.
     pub contact: Contact,
-    /// When it was asked who it is, and what it said to that; nothing once that process is gone.
+    /// The time and result of the last poll that returned a role or `LOADING`. `None` once that process is gone.
     pub answered: Option<(Instant, Said)>,
-    /// When it was asked and said anything: that it is busy, too.
+    /// The time of the last poll that got a role, `LOADING` or `BUSY`.
     pub heard: Option<Instant>,
-    /// When it was asked and told its role: it may be loading a copy since.
+    /// The time of the last poll that returned a role. The server may be loading a full sync since.
     pub told_role: Option<Instant>,
-    /// The name that its last process gave itself, by which the Dukes know it.
+    /// The run ID of the last process that was master, by which the Dukes know it.
     pub run_id: Option<String>,
-    /// How often it was seen to become master. Who looks seldom misses a short reign, but not this.
+    /// The number of times that the server was seen to become master. It reveals a short term to callers that check rarely.
     pub terms: u64,
-    /// Whether the server, there or not, said last that it is a master with replicas: one of them can succeed it.
+    /// Whether the server last reported that it is a master with replicas, so that one can succeed it. This outlasts its exit.
     pub was_followed: bool,
-    /// What has been found against its own word, in its present role.
+    /// The evidence that contradicts the server's current role.
     pub astray: Option<Astray>,
 }
 
-/// An answer that tells something of the server's data.
+/// A reply that shows the state of the server's data.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Said {
-    /// It reads its data from its disk.
+    /// The server is loading its data.
     Loading,
-    /// Who it is.
+    /// The server's role.
     Role(Role),
 }
 
@@ -202,7 +201,7 @@ impl Default for Knowledge {
 }
 
 impl Knowledge {
-    /// Takes in what was said to a question asked at `asked`.
+    /// Records the result of a poll that was sent at `asked`.
     pub fn learn(&mut self, asked: Instant, answer: Answer) {
         let was_master = self.is_master();
         self.checked = Some(asked);
@@ -218,7 +217,7 @@ impl Knowledge {
             }
             Answer::Unsaved(role, words) => {
                 self.learn(asked, Answer::Role(role));
-                // A master still serves reads. A replica's copy would not survive a restart, so no eviction may count on it.
+                // A master still serves reads. A replica's data would not survive a restart, so no eviction may rely on it.
                 if !self.is_master() {
                     self.contact = Contact::Refused(words);
                 }
@@ -237,14 +236,14 @@ impl Knowledge {
         self.astray = self.astray.filter(|_| self.is_master() == was_master);
     }
 
-    /// Takes in that an attempt begun at `begun` told nothing of the data.
+    /// Records the failure of an attempt that began at `begun`.
     pub fn fail(&mut self, begun: Instant, contact: Contact) {
         self.checked = self.checked.max(Some(begun));
         self.answered = self.answered.filter(|_| contact != Contact::Absent);
         self.contact = contact;
     }
 
-    /// Who the server is, as far as is known; nothing while it is not there.
+    /// The server's last known role, or `None` while it is absent or loading.
     #[must_use]
     pub fn role(&self) -> Option<Role> {
         match self.answered? {
@@ -259,22 +258,22 @@ impl Knowledge {
         matches!(self.role(), Some(Role::Master { .. }))
     }
 
-    /// Whether the server is master, or has been since it had so many reigns.
+    /// Whether the server is master, or has been since its count of terms was `terms`.
     pub(crate) fn has_been_master_since(&self, terms: u64) -> bool {
         self.is_master() || self.terms > terms
     }
 
-    /// Whether the server cannot be master any more: it follows, or is gone.
+    /// Whether the server is certainly not master: it is a replica, or is gone.
     #[must_use]
     pub fn is_deposed(&self) -> bool {
         matches!(self.role(), Some(Role::Replica(_))) || self.contact == Contact::Absent
     }
 
-    /// Whether the server may be counted on now, and as what.
+    /// The server's role as text, if it is ready at `now`.
     ///
     /// # Errors
     ///
-    /// Why not.
+    /// The reason why it is not ready.
     pub fn readiness(&self, now: Instant) -> Result<&'static str, String> {
         match &self.contact {
             Contact::Absent => return Err("the server is not listening".to_owned()),
@@ -290,7 +289,7 @@ impl Knowledge {
             return Err("the server is loading its data".to_owned());
         };
         let (since, patience, ready) = match role {
-            // Busy is alive, and a busy server does not change its role.
+            // A `BUSY` reply shows that the server is alive, and a busy server cannot change its role.
             Role::Master { .. } => (self.heard.unwrap_or(asked), MASTER_PATIENCE, "master"),
             Role::Replica(Replication::InSync) => (asked, REPLICA_PATIENCE, IN_SYNC),
             Role::Replica(Replication::Copying) => {

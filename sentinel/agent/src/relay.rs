@@ -1,23 +1,21 @@
-//! Stands in for the server at its address, once another node is master in its place.
+//! Forwards clients to the new master from the address of a former master.
 //!
-//! Proxies of Services look for changes once a second, so that clients come here for some time after
-//! that. Whether the server died or made way, their connections are passed on to the new master, byte
-//! for byte, to whom they log in themselves. The group's own programs mean this very server and get to it
-//! (`greeting`).
+//! kube-proxy applies changes about once a second, so clients keep arriving here for some time after a master change. Whether the
+//! server died or stepped down, the relay takes over its address and forwards connections byte for byte. Clients log in at the new
+//! master themselves. The group's own programs need this particular server, and still reach it (`greeting`).
 //!
 //! ```text
-//!           made way, or died                another one is master       two or three seconds
-//!  master ─────────────────────▶ nobody here ─────────────────────▶ relayed ─────────────▶ the server's again
+//!          stepped down or died            a new master is known        two or three seconds
+//!  master ──────────────────────▶ waiting ───────────────────────▶ forwarding ──────────────▶ address returned
 //! ```
 //!
-//! When the time is over each client's connection ends between two requests, and it comes again by
-//! itself, to the new master. Those to this very server are cut a moment later.
+//! When the time is over, each client's connection is closed between two requests, and the client reconnects through the Service.
+//! Connections to the local server are closed a moment later.
 //!
-//! Proxies follow that soon only while an operator works, and a drain may take the operator, too. A pod that is being stopped
-//! would leave clients with nobody to come to. So it goes on round by round as long as clients come again, and says that it is
-//! ready meanwhile: proxies lead to a pod that is being deleted only on that condition.
-//! The relay of a running server also continues while the Service routes here or clients return, because they would get
-//! `READONLY` from that server.
+//! Services follow that quickly only while an operator runs, and a drain may evict the operator too. A stopping pod therefore
+//! continues round by round while clients return, and reports itself ready meanwhile, because kube-proxy routes to a terminating
+//! pod only then. The relay of a running server also continues while the Service routes here or clients return, because that server
+//! would give them `READONLY`.
 
 mod address;
 mod exchange;
@@ -53,33 +51,34 @@ use crate::readiness::Contact;
 use crate::settings::Settings;
 use crate::supervisor::Supervisor;
 
-/// How long proxies may lead clients here. Kubernetes changes a Service's addresses once a second, and
-/// proxies take a second more at most.
+/// How long a Service may still route clients here. Kubernetes updates its endpoints once a second, and kube-proxy takes at most
+/// another second.
 pub(crate) const TIME: Duration = Duration::from_secs(2);
-/// The same, and a second for the operator, whose labels Kubernetes waits for. A dead server is not kept from starting for that.
+/// The time for a running server, with one more second for the operator to change the labels. A dead server's restart is not
+/// delayed for that.
 pub(crate) const TIME_LIVING: Duration = Duration::from_secs(3);
-/// From one question for the master to the next, while connections are passed on or a successor is awaited.
+/// The interval between queries for the master, while forwarding or waiting for a successor.
 const ASK_AGAIN: Duration = Duration::from_millis(100);
-/// The first of these pauses after the server was deposed; each is twice the one before.
+/// The first such interval after a demotion. It doubles each time.
 const ASK_SOON: Duration = Duration::from_millis(5);
-/// How long the server's address is tried for. The server may be dying or starting just now, and a child that it has forked
-/// holds its port for a moment.
+/// How long to keep trying to take the server's address. The server may be exiting or starting, and a forked child briefly holds
+/// its port.
 const ADDRESS_PATIENCE: Duration = Duration::from_secs(1);
-/// How long the address is kept for a login at the server, when it is due to be given back.
+/// How long returning the address may wait for a login at the server.
 const LOGIN_PATIENCE: Duration = Duration::from_millis(20);
-/// The same for a server that is master again. Dukes bear with one that stands still, and replace one at whose address they are refused.
+/// The limit if the server is master again. The Dukes tolerate a stalled master, but replace one whose address refuses connections.
 const STALL_PATIENCE: Duration = Duration::from_secs(3);
 
-/// How far a relay is.
+/// The relay's state.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum Phase {
-    /// No client takes the server for the master.
+    /// No client treats the server as the master.
     Idle,
     /// The server is master, or was and has no successor yet.
     Due,
-    /// Clients are passed on.
+    /// Clients are being forwarded.
     StandsIn,
-    /// The last ones are. The server may be master again, or have been.
+    /// The last connections are ending. The server may have become master again.
     Ending,
 }
 
@@ -91,34 +90,34 @@ impl Phase {
 
 /// The server's address while the agent listens at it.
 struct Taken<'a> {
-    /// Keeps the server from being started.
+    /// Keeps the supervisor from starting the server.
     held_back: MutexGuard<'a, ()>,
     listener: Listener,
     /// `None` if the address was taken before the demotion, which closed the connection.
     claim: Option<Claim>,
 }
 
-/// Passes connections on in the server's place.
+/// Listens at a former master's address, and forwards its clients.
 #[derive(Debug)]
 pub struct Relay {
     address: Address,
     /// `HOST:PORT` of the master's Service.
     service: Option<String>,
     dukes: Dukes,
-    /// Those that cannot be passed on.
+    /// Disconnects the clients that cannot be forwarded.
     late: LateClients,
     supervisor: Arc<Supervisor>,
     metrics: Arc<Metrics>,
     phase: watch::Sender<Phase>,
     preparation: watch::Sender<Preparation>,
-    /// Until when it may do so, once the pod is being stopped.
+    /// When forwarding must end, once the pod is stopping.
     lingers_until: OnceLock<Instant>,
     /// Whether a running server redirects its clients itself, as in Cluster mode. The relay then replaces only a dead one.
     redirects: bool,
 }
 
 impl Relay {
-    /// For the server of these settings, if it may lose its address.
+    /// Returns `None` if the settings do not allow taking over the server's address.
     pub(crate) fn new(
         settings: &Settings,
         service: Option<String>,
@@ -140,49 +139,49 @@ impl Relay {
         })
     }
 
-    /// The same, for a server that may run in Cluster mode.
+    /// Configures whether the server runs in Cluster mode.
     pub(crate) const fn in_cluster_mode(mut self, is_shard: bool) -> Self {
         self.redirects = is_shard;
         self
     }
 
-    /// The pod is being stopped, and has to be done by the `deadline`: clients are passed on for as long as each [`ROUND`] has one.
+    /// Records that the pod is stopping, and must be done by `deadline`. Forwarding continues while each [`ROUND`] has a client.
     pub(crate) fn linger(&self, deadline: Instant) {
         self.lingers_until
             .get_or_init(|| rounds::stop_time(Instant::now(), deadline));
     }
 
-    /// Whether it stands in for a server that is being stopped.
+    /// Whether the relay is forwarding for a stopping pod.
     pub(crate) fn is_lingering(&self) -> bool {
         self.phase.borrow().has_clients() && self.lingers_until.get().is_some()
     }
 
-    /// The same, as long as it takes new clients. Its last ones may have to wait for a server that saves its data.
+    /// Whether it also still accepts new clients. Its last connections may outlast that while the server saves its data.
     pub(crate) fn is_lingering_open(&self) -> bool {
         *self.phase.borrow() == Phase::StandsIn && self.is_lingering()
     }
 
-    /// Whether clients may take the server for the master, and would not be passed on.
+    /// Whether clients may treat the server as the master, and would not be forwarded.
     pub(crate) fn is_due(&self) -> bool {
         matches!(*self.phase.borrow(), Phase::Due | Phase::Ending)
     }
 
-    /// Waits until it passes new clients on.
+    /// Waits until new clients are being forwarded.
     pub(crate) async fn wait_for_start(&self) {
         self.wait_until(|phase| *phase == Phase::StandsIn).await;
     }
 
-    /// Waits until it has no client left.
+    /// Waits until no client is forwarded any more.
     pub(crate) async fn wait_for_end(&self) {
         self.wait_until(|phase| !phase.has_clients()).await;
     }
 
     async fn wait_until(&self, is_like: impl Fn(&Phase) -> bool) {
-        // The other end is this relay's own.
+        // This cannot fail, because the relay owns the sender.
         drop(self.phase.subscribe().wait_for(is_like).await);
     }
 
-    /// Stands in for the server whenever it is deposed.
+    /// Forwards clients each time that the server stops being master.
     pub(crate) async fn run(&self, monitor: &Arc<Monitor>) -> ! {
         let mut terms = 0;
         loop {
@@ -192,7 +191,7 @@ impl Relay {
             self.phase.send_replace(Phase::Due);
             let mut taken = self.wait_for_demotion(monitor).await;
             terms = monitor.knowledge().terms;
-            // Two pods that are deleted together may hand over to each other, and on within milliseconds.
+            // Two pods that are deleted together may pass the role back and forth within milliseconds.
             let return_of_role = || monitor.wait_until(move |it| it.has_been_master_since(terms));
             if taken.is_none() {
                 let master = tokio::select! {
@@ -207,7 +206,7 @@ impl Relay {
                 }
                 taken = self.take_address(master, monitor).await;
             }
-            // A pod that is being stopped goes on in rounds.
+            // A stopping pod gets a short first round, and further rounds as needed.
             let stays = self.supervisor.has_server() && self.lingers_until.get().is_none();
             let until = Instant::now() + if stays { TIME_LIVING } else { TIME };
             match taken {
@@ -220,8 +219,8 @@ impl Relay {
         }
     }
 
-    /// Passes clients on to the master, or to whoever takes its place, `until` their time is over or the server is master again.
-    /// Then the server has its address back. It has had so many `terms`.
+    /// Forwards clients to the current master `until` their time is over or the server is master again, and then returns the
+    /// address to the server. `terms` is the server's count of terms at its demotion.
     async fn stand_in(&self, taken: Taken<'_>, until: Instant, monitor: &Monitor, terms: u64) {
         let return_of_role = || monitor.wait_until(move |it| it.has_been_master_since(terms));
         let Taken {
@@ -261,15 +260,16 @@ impl Relay {
             link = self.address.prepare_return(patience) => link,
         };
         let tunnels = listener.close();
-        // Not before: the server may be waiting for its port.
+        // Release the supervisor only now, because a starting server needs the port.
         drop(held_back);
-        // The clients of its next reign wait for nobody who is left of this one.
+        // Connections left from this term must not delay forwarding after the next one.
         let next_turn = monitor.wait_until(|it| it.has_been_master_since(terms) && it.is_deposed());
-        // They follow the master no more, and must not wait for a server that stands still.
+        // Do both concurrently. The tunnels no longer follow master changes, so they must not wait for a stalled server.
         tokio::join!(self.address.give_back(link), tunnels.end(next_turn));
     }
 
-    /// Passes connections on `until` then, and for another round while the last one had clients, unless the server waits to start.
+    /// Forwards connections `until` then, and for further rounds while the last one had clients, unless the server is waiting to
+    /// start.
     async fn serve(&self, listener: &mut Listener, mut until: Instant) {
         tokio::select! {
             never = listener.serve(&self.metrics) => never,
@@ -310,7 +310,7 @@ impl Relay {
         .await;
     }
 
-    /// Listens in the server's place, for clients of `master` or of whoever is named by then.
+    /// Takes over the server's address, and directs clients to `master` or to the master that the Dukes report meanwhile.
     async fn take_address(
         &self,
         mut master: SocketAddr,
@@ -320,7 +320,7 @@ impl Relay {
         let (begun, mut pause) = (Instant::now(), ASK_SOON);
         let attempt = async |master| -> Result<_, LinkError> {
             let claim = self.address.claim(&self.supervisor).await?;
-            // The server has stood still, and another one may be master by now.
+            // The server was stalled, and the master may have changed again.
             if begun.elapsed() > 2 * ADDRESS_PATIENCE {
                 return Err(io::Error::from(io::ErrorKind::TimedOut).into());
             }
@@ -363,14 +363,14 @@ impl Relay {
         }
     }
 
-    /// Leads clients to whoever is master; ends when that is this server again.
+    /// Keeps `leads_to` at the current master. Returns when that is this server again.
     async fn follow(&self, leads_to: &watch::Sender<SocketAddr>) {
         loop {
             sleep(ASK_AGAIN).await;
             let Some(named) = self.named().await else {
                 continue;
             };
-            // Also if it is this server: nobody goes on writing at a master of before.
+            // Update it even for this server, because the change closes the connections to the previous master.
             leads_to.send_if_modified(|known| std::mem::replace(known, named) != named);
             if named == self.address.announced {
                 return;

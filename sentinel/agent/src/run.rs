@@ -1,8 +1,10 @@
-//! From settings to a running agent, and from the order to stop to its end.
+//! Starts the server and all of the agent's tasks, and coordinates their shutdown.
 //!
 //! ```text
-//!  the server runs ── SIGTERM, or the hook ──▶ hand-over, and the user's script ── both are done, or a signal ──▶ it stops
+//!  running ── SIGTERM or preStop hook ──▶ handover and shutdown script ── both done, or a signal ──▶ the server stops
 //! ```
+//!
+//! A master hands its role over before it stops, and enough of the grace period is left for the server to save its data.
 
 use std::io::{self, Write as _};
 use std::net::SocketAddr;
@@ -54,22 +56,22 @@ mod stale_reads;
 mod stall;
 mod users;
 
-/// How long the last look at the server may take.
+/// The timeout for each check of the server during shutdown.
 const LOOK_PATIENCE: Duration = Duration::from_millis(500);
-/// From one look for a new snapshot to the next, once the server is to be stopped.
+/// The interval between checks for a new snapshot during shutdown.
 const SNAPSHOT_LOOK: Duration = Duration::from_millis(50);
-/// How long an order to become master may take that a Duke had decided on just before the server renounced that.
+/// How long to wait for a promotion that a Duke decided just before `replica-priority` became 0.
 const PROMOTION_PATIENCE: Duration = Duration::from_millis(50);
-/// How long the disk may take for the note of where the server has stopped.
+/// The timeout for writing the final lineage file.
 const NOTE_PATIENCE: Duration = Duration::from_secs(2);
-/// How long the signal may take that follows the hook. An agent that ends before the hook does makes that fail.
+/// How long to wait for the `SIGTERM` that follows the hook. If the agent exits before the hook does, the hook fails.
 const SIGNAL_PATIENCE: Duration = Duration::from_secs(2);
-/// What the kubelet leaves behind that signal in any case.
+/// The time that the kubelet always grants after that signal.
 const LAST_GRACE: Duration = Duration::from_secs(2);
 /// If files are damaged again this soon after a repair, the agent exits and leaves the back-off to the container runtime.
 const REPAIR_INTERVAL: Duration = Duration::from_mins(10);
 
-/// The signals that say stop.
+/// The signals that request a shutdown.
 struct Signals {
     terminate: Signal,
     interrupt: Signal,
@@ -91,7 +93,7 @@ impl Signals {
     }
 }
 
-/// The parts of a running agent that have a say in its server's end.
+/// The parts of a running agent that take part in stopping or restarting its server.
 struct Agent {
     settings: Settings,
     supervisor: Arc<Supervisor>,
@@ -109,11 +111,11 @@ struct Agent {
     is_ephemeral: bool,
 }
 
-/// Runs the server until the agent is told to stop or gives it up. Returns the server's exit code.
+/// Runs the server until the agent is asked to stop, or stops restarting it. Returns the server's exit code.
 ///
 /// # Errors
 ///
-/// When the server's command cannot be started, or the signals of the operating system cannot be heard.
+/// The environment is invalid, the server's command cannot be started, or signal handlers cannot be installed.
 pub async fn run(settings: Settings) -> io::Result<ExitCode> {
     let mut signals = Signals::hear()?;
     let pre_stop = PreStop::listen(settings.pre_stop.as_deref());
@@ -182,11 +184,11 @@ pub async fn run(settings: Settings) -> io::Result<ExitCode> {
     Ok(agent.end(code).await)
 }
 
-/// Waits until it is told to stop. With `DUKE_AGENT_FORWARDER`, it forwards clients whenever a master's agent is killed.
+/// Waits for a termination signal. With `DUKE_AGENT_FORWARDER`, it forwards clients whenever a master's agent is killed.
 ///
 /// # Errors
 ///
-/// When the signals of the operating system cannot be heard.
+/// Signal handlers cannot be installed.
 pub async fn idle() -> io::Result<ExitCode> {
     let mut signals = Signals::hear()?;
     tokio::spawn(forwarder::run());
@@ -242,7 +244,7 @@ fn start_relay(relay: Option<Arc<Relay>>, settings: &Settings, monitor: Arc<Moni
 }
 
 impl Agent {
-    /// Starts all that goes on beside the server.
+    /// Starts the background tasks that run until the agent exits.
     fn start(settings: Settings, environment: Environment) -> io::Result<Self> {
         let metrics = Arc::<Metrics>::default();
         let is_shard = environment.shard.is_some();
@@ -415,7 +417,8 @@ impl Agent {
         guards.spawn(async move { Box::pin(pauses.run(&memory)).await });
     }
 
-    /// Runs the server until it is given up, and says how it ended last. If this is dropped the server goes on.
+    /// Runs and restarts the server until the supervisor gives up, and returns its last exit code. Dropping the future leaves the
+    /// server running.
     async fn keep_running(&self) -> io::Result<u8> {
         if let Some(lineage) = &self.lineage {
             lineage.before_start().await;
@@ -424,7 +427,7 @@ impl Agent {
             if let Some(lineage) = &self.lineage {
                 lineage.after_crash();
             }
-            // The clients of a master whom another node can succeed come first.
+            // If a replica can succeed this master, forwarding its clients takes priority over the restart.
             if known.was_followed {
                 let relay = self.wait_for_relay(Instant::now() + relay::TIME);
                 tokio::join!(self.report_exit(), relay);
@@ -479,7 +482,7 @@ impl Agent {
         }
     }
 
-    /// Has another server made master, and the user's script run. Says whether the server is a replica then.
+    /// Hands the master role over, and runs the user's shutdown script. Returns whether the server is then a replica.
     async fn prepare_to_stop(&self) -> bool {
         let mut handover = Handover::new(&self.monitor, &self.dukes, self.settings.grace_period);
         let deadline = handover.deadline();
@@ -519,9 +522,9 @@ impl Agent {
         tokio::join!(master_change, script).0
     }
 
-    /// Hands the role over once more if the server has got it since the hook ended, as one may that has not renounced it.
+    /// Hands the role over again if the server was promoted after the hook ended. That can happen unless its priority is 0.
     async fn make_way_if_promoted(&self) {
-        // Its time includes the look, and leaves half for the server to save its data.
+        // The time includes the role check, and half of it is left for the server to save its data.
         let mut handover = Handover::new(&self.monitor, &self.dukes, LAST_GRACE);
         let known = self.monitor.look(Duration::ZERO, LOOK_PATIENCE).await;
         if known.is_master() {
@@ -529,11 +532,11 @@ impl Agent {
         }
     }
 
-    /// Sees that a living master is not moved to this server, which is about to stop: it would take writes, and stop with
-    /// them. One that has lost its master may be needed all the same.
+    /// Sets `replica-priority 0`, so that no switchover selects this server just before it stops with new writes. A replica that
+    /// has lost its master stays eligible, because a failover may need it.
     async fn renounce(&self) {
         let follows = self.monitor.knowledge().role() == Some(Role::Replica(Replication::InSync));
-        // One that has just made way will follow its successor in a moment.
+        // A server that has just stepped down will follow its successor in a moment.
         if !(follows || self.relay.as_deref().is_some_and(Relay::is_lingering)) {
             return;
         }
@@ -565,7 +568,7 @@ impl Agent {
         }
     }
 
-    /// Requests a switchover if the server is master, and waits until its clients are passed on.
+    /// Requests a switchover if the server is master, and waits until its clients are being forwarded.
     async fn try_handover(&self, handover: &mut Handover<'_>) -> Outcome {
         if self.dukes.are_absent() {
             return Outcome::Alone;
@@ -580,7 +583,7 @@ impl Agent {
         }
         let outcome = handover.run().await;
         let until = handover.deadline().min(Instant::now() + relay::TIME);
-        // Somebody else may have begun a move just before.
+        // Another party may have started a switchover just before.
         let is_due = self.relay.as_deref().is_some_and(Relay::is_due);
         if outcome == Outcome::HandedOver || (outcome == Outcome::NotMaster && is_due) {
             self.wait_for_relay(until).await;
@@ -590,14 +593,14 @@ impl Agent {
         outcome
     }
 
-    /// The snapshot that is beside the server now.
+    /// The modification time of the current snapshot.
     async fn find_snapshot(&self) -> Option<EarlierSnapshot> {
         let find = self.lineage.as_ref()?.before_stop();
         timeout(LOOK_PATIENCE, find).await.ok()?
     }
 
-    /// Keeps track of the last snapshot behind which the server went on. A node that shuts down signals the server as well as
-    /// the agent, so that it may save and end before the agent tells it to.
+    /// Tracks the last snapshot after which the server kept running. A node shutdown signals the server as well as the agent, so
+    /// the server may save and exit before the agent asks it to.
     async fn follow_snapshots(&self, earlier: &mut Option<EarlierSnapshot>) -> ! {
         *earlier = self.find_snapshot().await;
         loop {
@@ -613,16 +616,16 @@ impl Agent {
         }
     }
 
-    /// Stops the server, and tells the Dukes and the note beside its data. Returns its exit code.
+    /// Stops the server, reports its exit to the Dukes and updates the lineage file. Returns its exit code.
     ///
-    /// One that has ended by itself has saved as it did if its snapshot is another than the `earlier` one.
+    /// If the server has already exited, a snapshot that differs from the `earlier` one is its final snapshot.
     async fn stop_server(&self, mut earlier: Option<EarlierSnapshot>) -> u8 {
         if let Some(persistence) = &self.persistence {
             let check = Box::pin(persistence.before_stop(&self.link));
             drop(timeout(LOOK_PATIENCE, check).await);
         }
         if let Some(lineage) = &self.lineage {
-            // What the server writes last is judged by this.
+            // The final snapshot is compared with this state.
             let look = timeout(LOOK_PATIENCE, lineage.look_and_note());
             let (present, _) = tokio::join!(self.find_snapshot(), look);
             if present != earlier && self.may_take_writes().await {
@@ -637,7 +640,7 @@ impl Agent {
         code
     }
 
-    /// Whether the server may take another write. One that is ending closes its port first, and a shell around it may live on.
+    /// Whether the server may accept another write. An exiting server closes its port first, and a wrapper script may outlive it.
     async fn may_take_writes(&self) -> bool {
         self.supervisor.has_server()
             && !self
@@ -647,7 +650,7 @@ impl Agent {
                 .is_err_and(|it| it.is_absence())
     }
 
-    /// Tells the Dukes that the server has ended, if it was a master whom another node can succeed.
+    /// Reports the server's exit to the Dukes, if it was a master with a replica.
     async fn report_exit(&self) {
         let known = self.monitor.knowledge();
         if let Some(run_id) = known.run_id.as_ref().filter(|_| known.was_followed) {
@@ -656,7 +659,7 @@ impl Agent {
         }
     }
 
-    /// Waits until no client is passed on any more, after the server has ended for good with this code.
+    /// Waits until no client is forwarded any more, after the server's final exit with this code.
     async fn end(&self, code: u8) -> ExitCode {
         self.supervisor.drain_output().await;
         if let Some(relay) = &self.relay {
@@ -668,10 +671,10 @@ impl Agent {
         code.into()
     }
 
-    /// Waits until the agent stands in for its former master, or until the time by which clients have followed anyway.
+    /// Waits until the relay forwards the former master's clients, or `until` the Service has moved anyway.
     ///
-    /// Without a relay a living server is worth keeping for so long: it tells clients that it takes no writes, while
-    /// connections to nobody would hang.
+    /// Without a relay, a running server is kept for that time. It answers `READONLY`, whereas connections to a deleted pod would
+    /// hang.
     async fn wait_for_relay(&self, until: Instant) {
         match &self.relay {
             Some(relay) => drop(timeout_at(until, relay.wait_for_start()).await),

@@ -1,4 +1,4 @@
-//! What one Duke says of the master and of the group: how it is asked for that, and how its answer is read.
+//! The query for one Duke's view of the master and the group, and the parser for its reply.
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
@@ -11,18 +11,18 @@ pub(crate) const GROUP: &str = "mymaster";
 /// Asks a Duke for the master, the other Dukes, the data nodes, the durability, its own ID and the gate's confirmation count.
 pub(super) const QUESTION: &[&str] = &["DUKE", "GROUP", "CONFIRMATIONS"];
 
-/// The data nodes that the Dukes could make master instead of the agent's server.
+/// The data servers that the Dukes could promote in place of the agent's server.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(crate) struct Replicas {
     pub(crate) count: usize,
-    /// Where they are.
+    /// Their IP addresses.
     pub(crate) hosts: BTreeSet<IpAddr>,
     /// How many of them have to confirm a write at the gate; 0 if the Dukes have no count.
     pub(crate) confirmations: usize,
 }
 
 impl Replicas {
-    /// Those of both.
+    /// The union of both sets, with the higher counts.
     pub(super) fn and(mut self, other: Self) -> Self {
         self.count = self.count.max(other.count);
         self.confirmations = self.confirmations.max(other.confirmations);
@@ -31,13 +31,13 @@ impl Replicas {
     }
 }
 
-/// What one Duke says.
+/// One Duke's view of the group.
 #[derive(Debug, Eq, PartialEq)]
 pub(super) struct Opinion {
     /// Its ID.
     pub(super) speaker: String,
     pub(super) master: Option<SocketAddr>,
-    /// Who has to follow a master without Dukes; nothing where nothing is bounded.
+    /// The replicas that must follow a master that cannot reach the Dukes. `None` if the group does not fence its master.
     pub(super) replicas: Option<Replicas>,
     pub(super) others: Vec<SocketAddr>,
 }

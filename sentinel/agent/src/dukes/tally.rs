@@ -1,4 +1,4 @@
-//! What the Dukes have said in one round of questions, and whether a majority of them agrees: pure.
+//! Counts the Dukes' replies in one round of queries, and detects when a majority reports the same master. Does no I/O.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -11,25 +11,25 @@ use super::opinion::{Opinion, Replicas};
 /// What a majority of the Dukes agrees on.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) struct Consent {
-    /// Who is master.
+    /// The master's address.
     pub(crate) master: SocketAddr,
-    /// Who has to follow one that takes writes without them; nothing where nothing is bounded.
+    /// The replicas that must follow a master that cannot reach the Dukes. `None` if the group does not fence its master.
     pub(crate) replicas: Option<Replicas>,
-    /// How long before the last of them the first one was heard, which may have been cut off since.
+    /// The time from the majority's first reply to its last. The first Duke may have become unreachable since.
     pub(crate) spread: Duration,
 }
 
-/// The last word of each Duke.
+/// The latest reply of each Duke.
 #[derive(Debug)]
 pub(super) struct Tally {
-    /// Of how many it takes a majority: of all who are asked, and of all whom any one of them knows. The group may have grown.
+    /// The number of Dukes: those queried, or the largest membership that any of them reports, because the group may have grown.
     size: usize,
-    /// By the `HOST:PORT` at which they were asked.
+    /// The replies, by the `HOST:PORT` that was queried.
     heard: BTreeMap<String, (Instant, Opinion)>,
 }
 
 impl Tally {
-    /// Of so many who are asked.
+    /// Starts a round in which `size` Dukes are queried.
     pub(super) const fn new(size: usize) -> Self {
         Self {
             size,
@@ -37,10 +37,10 @@ impl Tally {
         }
     }
 
-    /// Takes in what the Duke at this address says `now`; returns what a majority agrees on with that.
+    /// Records the reply of the Duke at this address. Returns the agreement if the reply completes a majority.
     pub(super) fn hear(&mut self, duke: String, opinion: Opinion, now: Instant) -> Option<Consent> {
         self.size = self.size.max(opinion.others.len() + 1);
-        // Lists lag behind: a Duke may answer at an address that is still another one's there.
+        // Address lists can be stale, so one Duke may reply at two addresses. Count it once.
         self.heard
             .retain(|_, (_, it)| it.speaker != opinion.speaker);
         let master = opinion.master;
@@ -49,7 +49,7 @@ impl Tally {
         if party.clone().count() <= self.size / 2 {
             return None;
         }
-        // A Duke that was replaced just now may not have been told of the replicas.
+        // A Duke that was just replaced may not know the replicas yet.
         let told = party.clone().filter_map(|(_, it)| it.replicas.clone());
         Some(Consent {
             master: master?,
@@ -58,17 +58,17 @@ impl Tally {
         })
     }
 
-    /// Whether enough have spoken to be a majority.
+    /// Whether a majority has replied, whether or not it agrees.
     pub(super) fn is_quorate(&self) -> bool {
         self.heard.len() > self.size / 2
     }
 
-    /// Where those were asked who have spoken.
+    /// The addresses that have replied.
     pub(super) fn speakers(&self) -> impl Iterator<Item = String> {
         self.heard.keys().cloned()
     }
 
-    /// All Dukes that any of them knows.
+    /// All Dukes that any reply lists.
     pub(super) fn dukes(&self) -> BTreeSet<SocketAddr> {
         let lists = self.heard.values().map(|(_, opinion)| &opinion.others);
         lists.flatten().copied().collect()

@@ -1,4 +1,4 @@
-//! Where Dukes are by the server's own word: they are among its clients. That takes neither DNS nor a Service.
+//! Finds the Dukes' addresses in the local server's `CLIENT LIST`, which works without DNS and without their Service.
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
@@ -7,10 +7,10 @@ use duke_resp::info::field;
 
 use crate::link::kept::KeptLink;
 
-/// A server with more clients is not asked for them: that would hold it up, and a link takes no longer answer.
+/// With more clients, `CLIENT LIST` is not sent: it would stall the server, and links limit the size of a reply.
 const CLIENTS_MAX: usize = 100;
 
-/// The hosts from which somebody is logged in at this server as a Duke. Whoever answers there has to prove it all the same.
+/// The hosts of the server's clients that are logged in as `duke`. A connection to such a host must still be authenticated.
 pub(super) async fn hosts(server: &KeptLink) -> Option<BTreeSet<IpAddr>> {
     let info = text(server, &["INFO", "clients"]).await?;
     let clients: usize = field(&info, "connected_clients")?.parse().ok()?;

@@ -51,7 +51,8 @@ impl<'a> Direct<'a> {
 impl Gate {
     pub(super) async fn disconnect_direct_clients(&self, server: &KeptLink) -> ! {
         let (mut view, status) = (self.view.subscribe(), &self.status.gate);
-        // The reign whose direct clients are gone. Those of its first sweep may have connected when that was still right.
+        // The last term that was swept. Clients found in a term's first sweep are not reported, because they may have connected
+        // while that was still allowed.
         let (mut swept, mut was_suspicious) = (None, false);
         loop {
             let seen = *view.borrow_and_update();

@@ -24,10 +24,10 @@ pub(super) type Ticket = u64;
 /// Beyond this many unconfirmed positions, a new one replaces the last.
 const PENDING_MAX: usize = 1024;
 
-/// What a majority of the Dukes reported while it named this server master.
+/// The Dukes' authorisation to release replies: what a majority reported while it named this server master.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(super) struct Authorisation {
-    /// The server's replication ID before the Dukes were asked. The count may have risen since an earlier reign.
+    /// The server's replication ID before the Dukes were asked. The confirmation count may have risen since an earlier term.
     pub(super) term: Id,
     /// The other servers that an election would count.
     pub(super) members: BTreeSet<IpAddr>,
@@ -68,7 +68,8 @@ impl Ledger {
 
     /// Whether the server provably still has everything that it executed in this session.
     ///
-    /// Dukes disconnect all clients when they demote a server, so a reign cannot begin and end unseen on the `same_link`.
+    /// Dukes disconnect all clients when they demote a server, so it cannot become master and be demoted unnoticed on the
+    /// `same_link`.
     pub(super) fn is_continued_by(&self, next: &Sample, same_link: bool) -> bool {
         let last = &self.last;
         let has_all = next.reach(&last.id) >= Some(last.offset);

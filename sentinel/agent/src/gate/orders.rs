@@ -1,4 +1,4 @@
-//! What the agent's main thread and the gate's worker know of each other.
+//! The messages between the agent's main thread and the gate's worker thread.
 
 use std::fmt;
 use std::net::IpAddr;
@@ -14,15 +14,15 @@ use super::sample::Id;
 pub(super) struct Orders {
     /// `None` closes the gate.
     pub(super) config: Option<Config>,
-    /// Its count is 0 if the Dukes have none.
+    /// Its confirmation count is 0 if the Dukes have none.
     pub(super) authorisation: Option<Authorisation>,
-    /// Where the clients of a reign that has ended go, and the number of that reign. Without one they wait.
+    /// The number of a term as master that has ended, and where its clients are redirected. Without a redirect they wait.
     pub(super) redirect: Option<(u64, Redirect)>,
     pub(super) max_clients: Option<usize>,
     /// The server's `tcp-keepalive`, in seconds.
     pub(super) keepalive: Option<u64>,
     pub(super) login: Login,
-    /// How often a server was seen to begin its exit.
+    /// The number of server exits seen so far.
     pub(super) exits: u64,
 }
 
@@ -63,7 +63,7 @@ impl fmt::Debug for Login {
 /// From the worker to the main thread.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub(super) struct View {
-    /// How often the server was seen to become master.
+    /// The number of times that the server was seen to become master.
     pub(super) terms: u64,
     /// The server's replication ID, while it is master.
     pub(super) master_id: Option<Id>,

@@ -1,4 +1,5 @@
-//! Follows each reign of the server with the Dukes: fetches the mandate while it lasts, and then sends clients to the successor.
+//! Tracks each term of the server as master: fetches the Dukes' authorisation while it lasts, and then redirects clients to the new
+//! master.
 //!
 //! Services route to a former master for a second or two. The gate holds those connections until a majority of the Dukes names
 //! another master, and then forwards them to that one's gate, in rounds like the [relay](crate::relay).
@@ -16,7 +17,7 @@ use super::orders::{Redirect, View};
 use crate::relay::rounds::{ROUND, Rounds};
 use crate::relay::{TIME_LIVING, service, tunnel};
 
-/// The interval between questions to the Dukes while all is well.
+/// The interval between queries to the Dukes in normal operation.
 const PERIOD: Duration = Duration::from_secs(1);
 /// The first pause while clients wait for the Dukes' answer. Each further one is half as long again.
 const SHORTEST_PAUSE: Duration = Duration::from_millis(2);
@@ -65,7 +66,7 @@ impl Gate {
             match consent {
                 Some(consent) if consent.master == self.dukes.announced => {
                     was_named = true;
-                    // Dukes of an `Async` group list no members. The last list then stands until the gate stops holding.
+                    // Dukes of an `Async` group list no members. The last list then applies until the gate stops holding replies.
                     if let Some(replicas) = consent.replicas {
                         self.set_authorisation(Authorisation {
                             term: id,

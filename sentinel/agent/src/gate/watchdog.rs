@@ -1,4 +1,5 @@
-//! Notices a stalled worker. The Dukes cannot, because they see a healthy server.
+//! Detects a stall of the gate's worker thread, and takes the pod out of service. The Dukes cannot, because they see a healthy
+//! server.
 
 use std::time::Duration;
 

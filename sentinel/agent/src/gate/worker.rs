@@ -1,4 +1,4 @@
-//! The gate's thread: listens, and runs the connections and the barrier until the gate closes.
+//! The gate's worker thread: accepts clients, proxies their connections and samples replication offsets until the gate closes.
 
 mod admission;
 mod barrier;

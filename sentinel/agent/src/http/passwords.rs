@@ -1,9 +1,8 @@
-//! Which passwords everybody in the agent's pod goes by: told to the operator, who takes a former one away only when nobody
-//! needs it any more.
+//! Reports which passwords the pod's processes use, so that the operator revokes an old one only when no pod needs it.
 //!
-//! Passwords come as files, which the kubelet renews. The agent reads its own whenever it logs in. The server reads its
-//! files when it starts: they are renewed with the agent's, though not by the same stroke, so a change counts a little
-//! later. The exporter reads its file when it starts, too, and again when it is told to.
+//! Passwords are files that the kubelet updates. The agent reads its file at every login. The server reads its files at startup.
+//! They are not updated atomically with the agent's, so a change is reported only after a short delay. The exporter reads its file
+//! at startup and on a reload request.
 
 use std::io::ErrorKind;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -17,20 +16,19 @@ use tracing::{info, warn};
 
 use crate::link::{LinkError, passwords};
 
-/// From one look at the file to the next.
+/// The interval between checks of the file.
 const PERIOD: Duration = Duration::from_secs(1);
-/// How long the pod's other files may be renewed after the agent's.
+/// How much later than the agent's file the pod's other files may be updated.
 const SETTLING: Duration = Duration::from_secs(3);
 /// Where the exporter listens, if there is one.
 const EXPORTER: (Ipv4Addr, u16) = (Ipv4Addr::LOCALHOST, 9121);
-/// The page by which it reads its file again, and what it says then. Versions before 1.50 have none, and show their first
-/// page instead.
+/// The exporter's reload path, and its response on success. Versions before 1.50 lack the path, and return their index page.
 const RELOAD: &str = "/-/reload";
 const RELOADED: &str = "ok";
-/// How long it may take for that.
+/// The timeout for the reload.
 const RELOAD_PATIENCE: Duration = Duration::from_secs(2);
 
-/// What the pod goes by.
+/// Tracks the pod's active passwords.
 #[derive(Debug)]
 pub struct Passwords {
     users: PathBuf,
@@ -39,16 +37,16 @@ pub struct Passwords {
     taken: Mutex<Option<Taken>>,
 }
 
-/// The passwords that everybody in the pod has.
+/// The passwords that all of the pod's files contain.
 #[derive(Clone, Debug, Eq, PartialEq)]
 struct Taken {
     fingerprint: String,
-    /// Whether the exporter still has those before.
+    /// Whether the exporter still uses the previous ones.
     exporter_is_behind: bool,
 }
 
 impl Passwords {
-    /// Those of the files in `users`.
+    /// Tracks the files in `users`.
     #[must_use]
     pub fn new(users: PathBuf) -> Self {
         Self {
@@ -59,7 +57,7 @@ impl Passwords {
         }
     }
 
-    /// Follows the files for ever.
+    /// Polls the files forever.
     pub async fn run(&self) -> ! {
         loop {
             self.look().await;
@@ -67,8 +65,7 @@ impl Passwords {
         }
     }
 
-    /// What the operator is told: the fingerprint of the agent's passwords, and whether the exporter has those of the same
-    /// time.
+    /// The response to `/passwords`: the fingerprint of the agent's passwords, and whether the exporter is up to date.
     #[must_use]
     pub fn page(&self) -> Page {
         match &*self.taken() {
@@ -88,7 +85,7 @@ impl Passwords {
         }
     }
 
-    /// Whether a query has a ticket for this `host`, by a password that the pod has now.
+    /// Whether a query string has a ticket for this `host` that matches one of the pod's current passwords.
     pub(super) fn admit(&self, query: &str, host: IpAddr) -> bool {
         duke_proof::ticket::is_in(query, host, &passwords(&self.users).unwrap_or_default())
     }
@@ -98,7 +95,7 @@ impl Passwords {
     }
 
     async fn look(&self) {
-        // Who cannot read it says so when it logs in.
+        // An unreadable file is reported at the next login.
         let Ok(present) = fingerprint(&self.users) else {
             return;
         };
@@ -125,12 +122,12 @@ impl Passwords {
         }
         *self.taken() = Some(Taken {
             fingerprint: present,
-            // One that cannot be told was started with the pod, as a rule, and has read what the pod had then.
+            // At startup, an exporter that cannot reload has normally just read the current files itself.
             exporter_is_behind: reloaded.is_err() && known.is_some(),
         });
     }
 
-    /// Has the exporter read its file again, if there is one.
+    /// Asks the exporter, if there is one, to reload its password file.
     async fn reload(&self) -> Result<(), String> {
         match duke_http::get(self.exporter, RELOAD, RELOAD_PATIENCE).await {
             Ok((StatusCode::OK, page)) if page.trim_end() == RELOADED => Ok(()),

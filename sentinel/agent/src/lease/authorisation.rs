@@ -1,7 +1,8 @@
-//! What a master's lease goes by: the word of the Dukes, and until they have been heard a file of its pod.
+//! The conditions of a master's lease: which replicas it needs, and whether the Dukes still confirm it.
 //!
-//! A master may be cut off before its agent has found any Duke: their Service leads to those of a new group only a second or
-//! so after they have made it master.
+//! They come from a majority of the Dukes, or from a file in the pod until the Dukes have been reached. The file is needed because
+//! a master can be partitioned before its agent finds any Duke: the Service of a new group routes to the Dukes only about a second
+//! after the bootstrap.
 
 use std::fs;
 use std::io::{self, ErrorKind};
@@ -11,7 +12,7 @@ use std::time::Duration;
 use super::SPREAD_MAX;
 use crate::dukes::{Consent, Replicas};
 
-/// Who has to stand by a master. The methods that change it say whether a new term of the lease begins with that.
+/// The conditions of the lease. Each method that changes them returns whether a new lease period begins.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Authorisation {
     replicas: Option<Replicas>,
@@ -21,27 +22,28 @@ pub(super) struct Authorisation {
 }
 
 impl Authorisation {
-    /// Which replicas there have to be. Nothing where nothing is bounded.
+    /// The required replicas, or `None` if the group does not fence its master.
     pub(super) const fn replicas(&self) -> Option<&Replicas> {
         self.replicas.as_ref()
     }
 
-    /// Whether the replicas are those of which a majority of the Dukes told.
+    /// Whether the replicas were reported by a majority of the Dukes, and not taken from the file.
     pub(super) const fn is_heard(&self) -> bool {
         self.is_heard
     }
 
-    /// Whether a majority named another master when last asked: then the replicas cannot renew the lease.
+    /// Whether a majority reported another master at the last query. The replicas cannot renew the lease then.
     pub(super) const fn is_refuted(&self) -> bool {
         self.is_refuted
     }
 
-    /// How much of a term that begins now has passed already: it counts from the first word of the majority.
+    /// How much of a new lease period has already passed, because it counts from the majority's first reply.
     pub(super) const fn spread(&self) -> Duration {
         self.spread
     }
 
-    /// Goes by what a majority tells of the replicas. That begins a term, unless its first word is too old and the class stays.
+    /// Adopts the replicas that a majority reports. That begins a new period, unless the first reply is too old and fencing was
+    /// neither turned on nor off.
     pub(super) fn renew(&mut self, consent: Consent) -> bool {
         let was_bounded = self.replicas.is_some();
         *self = Self {
@@ -53,7 +55,7 @@ impl Authorisation {
         self.spread <= SPREAD_MAX || self.replicas.is_some() != was_bounded
     }
 
-    /// A majority names another master. It may be the one before this.
+    /// Records that a majority reports another master, which may be this server's predecessor.
     pub(super) fn refute(&mut self, consent: Consent) -> bool {
         let was_bounded = self.replicas.is_some();
         if !(self.is_heard && was_bounded) {
@@ -63,12 +65,12 @@ impl Authorisation {
         self.replicas.is_some() != was_bounded
     }
 
-    /// Nobody has just named another master. If no majority was ever heard, as many replicas have to follow as `file` says; where
-    /// that is not there nothing is bounded.
+    /// Records that no majority currently reports another master. If none was ever reached, `file` gives the number of required
+    /// replicas. Without that file, fencing is off.
     ///
     /// # Errors
     ///
-    /// When the file cannot be read or holds no number. What it said before holds on.
+    /// The file is unreadable or holds no number. Its previous value stays in effect.
     pub(super) fn presume(&mut self, file: Option<&Path>) -> io::Result<bool> {
         self.is_refuted = false;
         let Some(file) = file.filter(|_| !self.is_heard) else {

@@ -1,4 +1,4 @@
-//! Who follows a master, by what it says in `INFO replication`.
+//! Reads the replicas that currently follow a master from its `INFO replication`.
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use duke_resp::info::{attribute, fields};
 
-/// Where the replicas are that have their copy, and were surely heard `within` this time. Other lines are skipped.
+/// The addresses of the replicas that have finished their sync and have certainly acknowledged `within` this time.
 pub(crate) fn read(info: &[u8], within: Duration) -> BTreeSet<SocketAddr> {
     let text = String::from_utf8_lossy(info);
     let replicas = fields(&text).filter(|(name, _)| is_numbered(name));
@@ -26,11 +26,11 @@ fn is_numbered(name: &str) -> bool {
 fn read_replica(fields: &str, within: Duration) -> Option<SocketAddr> {
     let field = |name| attribute(fields, ',', name);
     let is_whole = field("state")? == "online" && field("type") != Some("rdb-channel");
-    // The difference of two times in whole seconds, and so up to one too little. Below zero when the clock was set back.
+    // `lag` is a difference of whole seconds, so it can be up to one too low. It is negative after the clock was set back.
     let lag: i64 = field("lag")?.parse().ok()?;
     let is_heard = u64::try_from(lag).unwrap_or(0) < within.as_secs();
     let ip: IpAddr = field("ip").filter(|_| is_whole && is_heard)?.parse().ok()?;
-    // Tools that follow a master tell no port.
+    // Tools that replicate from a master announce no port.
     let port: NonZeroU16 = field("port")?.parse().ok()?;
     Some(SocketAddr::new(ip, port.get()))
 }

@@ -1,42 +1,42 @@
-//! Through which processes a server has come since it last crashed.
+//! Tracks the run IDs of the server's processes since its last crash.
 //!
-//! A crash loses what was in its memory only. A stop in good order does not, so that leaves a mark beside the data, with the
-//! run ids of those processes: if one of them was seen to have caught up, the data has every write that the server ever
-//! confirmed. The mark is taken away before the server is started again, so that the next crash leaves none.
+//! A crash loses writes that were only in memory, and a clean stop does not. A clean stop therefore leaves a marker file with those
+//! run IDs. If one of these processes was seen to have caught up, the data has every write that the server ever acknowledged. The
+//! marker is removed before the next start, so that a crash leaves none.
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};
 use std::path::Path;
 
-/// The file beside the data.
+/// The marker file, in the data directory.
 const MARK: &str = "stopped";
-/// How many run ids are kept. The operator knows the last one or two, unless it has been away.
+/// How many run IDs are kept. The operator knows the last one or two, unless it has been down.
 const RUN_IDS_MAX: usize = 8;
 
-/// What is known of the server's processes.
+/// The server's processes since its last crash.
 #[derive(Debug, Default)]
 pub(super) struct Intact {
     present: Process,
-    /// Of those since the last crash that were master or in touch with one, the oldest first.
+    /// The run IDs of those that were master or in sync, oldest first.
     run_ids: Vec<String>,
 }
 
-/// One of the processes below one agent, by how many ended before it.
+/// Identifies a server process by the number of earlier ones that crashed under this agent.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub(super) struct Process(u64);
 
 impl Intact {
-    /// The run ids with blanks between them; nothing if there is none.
+    /// The run IDs separated by spaces, or `None` if there are none.
     pub(super) fn text(&self) -> Option<String> {
         (!self.run_ids.is_empty()).then(|| self.run_ids.join(" "))
     }
 
-    /// The process that runs, or is started next.
+    /// The process that is running, or is started next.
     pub(super) fn present(&self) -> Process {
         self.present
     }
 
-    /// A run id is that of this process, which may have ended since, or of one that has left it the mark.
+    /// Records a run ID of this process, or one from the marker file. It is ignored if the process has crashed since.
     pub(super) fn find(&mut self, process: Process, run_id: &str) {
         if process == self.present && !self.run_ids.iter().any(|known| known == run_id) {
             self.run_ids.push(run_id.to_owned());
@@ -45,22 +45,22 @@ impl Intact {
         }
     }
 
-    /// The present process has ended without being told to.
+    /// Records a crash of the current process.
     pub(super) fn lose(&mut self) {
         self.present.0 = self.present.0.saturating_add(1);
         self.run_ids.clear();
     }
 }
 
-/// Leaves the mark in a folder. If a power cut takes it away, or a part of it, a person is asked, and nothing is lost.
+/// Writes the marker file without a sync. If a power loss removes or truncates it, the operator asks the user, and no data is lost.
 pub(super) fn leave_mark(folder: &Path, run_ids: &str) -> io::Result<()> {
     fs::write(folder.join(MARK), run_ids)
 }
 
-/// Takes the mark out of a folder for good, and returns what it said: nothing if it was not there.
+/// Removes the marker file durably, and returns its content, which is empty if it did not exist.
 pub(super) fn take_mark(folder: &Path) -> io::Result<String> {
     let mark = folder.join(MARK);
-    // One that cannot be read has to go all the same.
+    // An unreadable marker must be removed too.
     let run_ids = fs::read_to_string(&mark).unwrap_or_default();
     match fs::remove_file(mark) {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(String::new()),

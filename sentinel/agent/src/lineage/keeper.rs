@@ -1,4 +1,4 @@
-//! Looks at the server, and keeps the note beside its data true.
+//! Polls the server, and keeps the `lineage`, `runs` and `stopped` files in its data directory up to date.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -20,40 +20,40 @@ use crate::link::kept::KeptLink;
 use crate::monitor::Monitor;
 use crate::settings::Settings;
 
-/// From one look at the server to the next while its role stays as it is.
+/// The polling interval while the server's role is unchanged.
 const PERIOD: Duration = Duration::from_secs(5);
 /// The first interval after a change of role, which doubles up to [`PERIOD`]. A replica with an AOF has no lineage until it has
 /// rewritten that file, shortly after its full sync.
 const FIRST_PERIOD: Duration = Duration::from_millis(50);
-/// Clients of `/lineage` read 4096 bytes at most, including the run ids.
+/// Clients of `/lineage` read at most 4096 bytes, including the run IDs.
 const PAGE_BYTES_MAX: usize = 3750;
 
-/// When the snapshot was written that was there before the server was told to stop, if there was one.
+/// The modification time of the snapshot, if any, before the server was asked to stop.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) struct EarlierSnapshot(Option<SystemTime>);
 
-/// Keeps the note.
+/// Maintains the lineage file.
 #[derive(Debug)]
 pub struct Keeper {
     folder: PathBuf,
     link: KeptLink,
-    /// Whether the note was looked for.
+    /// Whether the initial read of the file has finished.
     has_looked: AtomicBool,
     backlog_start: AtomicU64,
-    /// What is noted, with the offsets of the last look.
+    /// The recorded lineage, with the offsets of the last poll.
     known: Mutex<Option<Lineage>>,
     intact: Mutex<Intact>,
     runs: Mutex<Runs>,
     /// Whether the file lacks the last change of `runs`.
     are_runs_unstored: AtomicBool,
-    /// Held from a look until it is noted: an earlier one must not be written over a later one.
+    /// Held from a poll until its result is written, so that an older result cannot overwrite a newer one.
     turn: tokio::sync::Mutex<()>,
-    /// Why nothing could be noted last: the same is told once.
+    /// The last write error, so that it is logged only once.
     trouble: Mutex<String>,
 }
 
 impl Keeper {
-    /// For the server of these settings; none if nobody said where its data is.
+    /// Creates the keeper, or returns `None` if no data directory is configured.
     #[must_use]
     pub fn new(settings: &Settings) -> Option<Self> {
         Some(Self {
@@ -70,7 +70,7 @@ impl Keeper {
         })
     }
 
-    /// Looks at the server whenever its role changes, and now and then.
+    /// Polls the server periodically, and whenever its role changes.
     pub async fn run(&self, monitor: &Monitor) -> ! {
         let turn = self.turn.lock().await;
         let found = self.on_disk(|folder| Ok(Lineage::find(folder))).await;
@@ -82,7 +82,7 @@ impl Keeper {
             let role = monitor.knowledge().role();
             self.look_and_note().await;
             let changed = monitor.wait_until(|knowledge| knowledge.role() != role);
-            // If it does not change it is looked at all the same.
+            // Poll even if the role does not change.
             period = match timeout(period, changed).await {
                 Ok(()) => FIRST_PERIOD,
                 Err(_) => (period * 2).min(PERIOD),
@@ -90,7 +90,7 @@ impl Keeper {
         }
     }
 
-    /// Learns whether the server was stopped intact. To be awaited before it is started for the first time.
+    /// Finds out whether the server last stopped cleanly. Must be awaited before its first start.
     pub(crate) async fn before_start(&self) {
         let runs = self.on_disk(|folder| Ok(Runs::read(folder))).await;
         *self.runs() = runs.unwrap_or_default();
@@ -106,7 +106,7 @@ impl Keeper {
         }
     }
 
-    /// The server has ended without being told to.
+    /// Records that the server exited unexpectedly.
     pub(crate) fn after_crash(&self) {
         self.intact().lose();
     }
@@ -128,13 +128,13 @@ impl Keeper {
         self.note(lineage).await;
     }
 
-    /// Finds the snapshot that is there before the server is stopped.
+    /// Records the snapshot's modification time before the server is stopped.
     pub(crate) async fn before_stop(&self) -> Option<EarlierSnapshot> {
         let found = self.on_disk(|folder| Ok(modified(&folder.join(SNAPSHOT))));
         found.await.ok().map(EarlierSnapshot)
     }
 
-    /// Notes where the data ends, if the server saved a snapshot as it stopped in good order. Its log does not say so.
+    /// Records where the data ends, if the server saved a snapshot during a clean stop. An AOF does not contain that position.
     pub(crate) async fn after_stop(&self, EarlierSnapshot(earlier): EarlierSnapshot) {
         let _turn = self.turn.lock().await;
         let read = self.on_disk(move |folder| {
@@ -152,7 +152,7 @@ impl Keeper {
             let process = self.intact().present();
             tokio::join!(note, self.note_runs(|runs| runs.save(process)));
         }
-        // One that has followed nobody since its start ends where it ended before.
+        // If the server has not replicated since its start, its data still ends at the earlier position.
         let has_ended = self.known().as_ref().is_some_and(|known| known.has_ended);
         let run_ids = self.intact().text().filter(|_| has_ended);
         if let Some(run_ids) = run_ids
@@ -164,7 +164,7 @@ impl Keeper {
         }
     }
 
-    /// Notes what has changed since the last look.
+    /// Polls the server, and records any change.
     pub(crate) async fn look_and_note(&self) {
         let _turn = self.turn.lock().await;
         self.doubt_end().await;
@@ -194,7 +194,7 @@ impl Keeper {
         }
     }
 
-    /// Changes the record of processes. If the disk refuses it, it still holds while this agent runs, and is stored later.
+    /// Changes the record of processes. If it cannot be written, it stays valid in memory and is stored later.
     async fn note_runs(&self, change: impl FnOnce(&mut Runs)) {
         let before = self.runs().text();
         change(&mut self.runs());
@@ -218,7 +218,7 @@ impl Keeper {
         Page::line(StatusCode::OK, &self.runs().text())
     }
 
-    /// Forgets where the data ended if the log has grown since: its server may have been killed before it was looked at.
+    /// Discards the end position if the AOF has grown since, because the server may have been killed before the next poll.
     async fn doubt_end(&self) {
         let has_ended = self.known().as_ref().is_some_and(|known| known.has_ended);
         let has_grown = self.on_disk(|folder| Ok(is_logged_since(folder)));
@@ -228,7 +228,7 @@ impl Keeper {
         }
     }
 
-    /// What the operator is told.
+    /// The response to `/lineage`.
     #[must_use]
     pub fn page(&self) -> Page {
         let run_ids = self.intact().text();
@@ -246,7 +246,7 @@ impl Keeper {
         }
     }
 
-    /// What the server says of its process, its replication and its files.
+    /// The server's `INFO` sections on its process, replication and persistence.
     async fn look(&self) -> Option<String> {
         let mut info = String::new();
         for section in ["server", "replication", "persistence"] {
@@ -280,7 +280,7 @@ impl Keeper {
         }
     }
 
-    /// Does something in the folder with the data. The disk may hang, and nobody else is to wait for it.
+    /// Runs `work` in the data directory on a blocking thread, because the disk may hang.
     pub(crate) async fn on_disk<T: Send + 'static>(
         &self,
         work: impl FnOnce(&Path) -> io::Result<T> + Send + 'static,
@@ -289,7 +289,7 @@ impl Keeper {
         spawn_blocking(move || work(&folder)).await?
     }
 
-    /// Whether this is another trouble than the last one.
+    /// Records an error, and returns whether it differs from the previous one.
     fn is_news(&self, trouble: String) -> bool {
         let mut known = self.trouble.lock().unwrap_or_else(PoisonError::into_inner);
         let is_other = *known != trouble;

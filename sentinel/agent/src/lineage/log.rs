@@ -1,4 +1,4 @@
-//! The files of a server's log of all writes: when they were written to, and that the disk has them.
+//! Finds the files of a server's AOF, reports when they were written, and syncs them.
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};
@@ -7,16 +7,16 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use super::snapshot::begun;
 
-/// The log: a folder with a list of what belongs to it, and a part that does not yet.
+/// The AOF's directory, its manifest, and the temporary file that is not part of it yet.
 pub(crate) const LOG: &str = "appendonlydir";
 pub(crate) const LIST: &str = "appendonly.aof.manifest";
 pub(crate) const UNFINISHED: &str = "temp-appendonly.aof.incr";
-/// How the name of its first part ends, which has the form of a snapshot.
+/// The suffix of the AOF's base file, which has the RDB format.
 const BASE: &str = ".base.rdb";
-/// The log of servers before 7.0.
+/// The single AOF file of servers before 7.0.
 pub(crate) const OLDER_LOG: &str = "appendonly.aof";
 
-/// When a file was written last; nothing if it is not there, or empty.
+/// A file's modification time, or `None` if it is missing or empty.
 pub(crate) fn written(path: &Path) -> io::Result<Option<SystemTime>> {
     let found = match fs::metadata(path) {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
@@ -25,12 +25,12 @@ pub(crate) fn written(path: &Path) -> io::Result<Option<SystemTime>> {
     Ok((found.len() > 0).then_some(found.modified()?))
 }
 
-/// When the log in a folder was written last, if there is a whole one.
+/// When the AOF in a directory was last written, if there is a complete one.
 pub(crate) fn last_written(folder: &Path) -> io::Result<Option<SystemTime>> {
     Ok(parts(folder)?.into_iter().map(|(_, time)| time).max())
 }
 
-/// Up to when it has its server's writes. A base that was written anew has those from before that began, however long it took.
+/// The time up to which the AOF has the server's writes. A base file has only those from before its rewrite began.
 pub(crate) fn last_logged(folder: &Path) -> io::Result<Option<SystemTime>> {
     let reach = |(part, time): (PathBuf, SystemTime)| {
         let is_base = part.to_string_lossy().ends_with(BASE);
@@ -40,7 +40,7 @@ pub(crate) fn last_logged(folder: &Path) -> io::Result<Option<SystemTime>> {
     Ok(parts(folder)?.into_iter().map(reach).max())
 }
 
-/// Waits until the disk has all that was written to it so far. A part that goes meanwhile was replaced by one that is there.
+/// Syncs the AOF's files. A file that disappears meanwhile has been replaced by a rewrite.
 pub(super) fn sync(folder: &Path) -> io::Result<()> {
     for (part, _) in parts(folder)? {
         match File::open(part) {
@@ -51,7 +51,7 @@ pub(super) fn sync(folder: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// The files of the log that are not empty, and when each was written last.
+/// The AOF's non-empty files, with their modification times.
 fn parts(folder: &Path) -> io::Result<Vec<(PathBuf, SystemTime)>> {
     let log = folder.join(LOG);
     let paths = if written(&log.join(LIST))?.is_some() {

@@ -9,11 +9,11 @@ use std::path::Path;
 
 use super::intact::Process;
 
-/// The file beside the data.
+/// The file's name in the data directory.
 pub(super) const FILE: &str = "runs";
 /// Follows the run ID of a process with unsaved writes.
 const UNSAVED: char = '!';
-/// How many processes are kept. The operator knows the last one or two, unless it has been away.
+/// How many processes are kept. The operator knows the last one or two, unless it has been down.
 const RUNS_MAX: usize = 8;
 
 #[derive(Clone, Debug, Default, Eq, PartialEq)]

@@ -1,39 +1,39 @@
-//! What the first bytes of a server's snapshot tell of it.
+//! Reads the creation time, replication ID and offset from the header of an RDB file.
 
 use std::fs::{self, File};
 use std::io::Read as _;
 use std::path::Path;
 use std::time::SystemTime;
 
-/// The file with all data that a server saved last. The operator lets nobody name this and the others otherwise.
+/// The RDB file. The operator does not let users rename it or the other data files.
 pub(crate) const SNAPSHOT: &str = "dump.rdb";
-/// What comes before a snapshot's time, its stream and its offset, and how far from the beginning they stand at most.
+/// The encoded keys of the header fields for time, replication ID and offset, and the number of bytes that are searched for them.
 pub(crate) const TIME: &[u8] = b"\x05ctime\xc2";
 const STREAM: &[u8] = b"\x07repl-id\x28";
 const STREAM_LENGTH: usize = 40;
 const OFFSET: &[u8] = b"\x0brepl-offset";
 const HEAD: u64 = 1024;
 
-/// A place in a stream of writes.
+/// A position in a replication stream.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) struct Position {
     pub(super) stream: String,
-    /// So many bytes of it come before.
+    /// The replication offset, in bytes.
     pub(crate) offset: u64,
 }
 
-/// When a file was written last, if it is there.
+/// A file's modification time, if it exists.
 pub(super) fn modified(file: &Path) -> Option<SystemTime> {
     fs::metadata(file).and_then(|file| file.modified()).ok()
 }
 
-/// When a server began to write a snapshot: what was written later is not in it.
+/// When the server began to write a snapshot, in Unix seconds. Later writes are not in it.
 pub(crate) fn begun(snapshot: &Path) -> Option<u64> {
     let head = head(snapshot)?;
     Some(u32::from_le_bytes(*after(&head, TIME)?.first_chunk()?).into())
 }
 
-/// Where in its stream of writes a snapshot was taken, if it names one.
+/// The replication position of a snapshot, if it records one.
 pub(crate) fn position(snapshot: &Path) -> Option<Position> {
     let head = head(snapshot)?;
     let stream = str::from_utf8(after(&head, STREAM)?.get(..STREAM_LENGTH)?).ok()?;
@@ -43,7 +43,7 @@ pub(crate) fn position(snapshot: &Path) -> Option<Position> {
     })
 }
 
-/// Reads a number as snapshots have it: in one, two or four bytes, or as so many digits.
+/// Decodes an RDB integer: one, two or four bytes, or a string of digits.
 fn number(bytes: &[u8]) -> Option<u64> {
     match bytes.split_first()? {
         (0xc0, rest) => rest.first().copied().map(u64::from),
@@ -66,7 +66,7 @@ fn head(file: &Path) -> Option<Vec<u8>> {
     Some(head)
 }
 
-/// What stands behind a mark.
+/// The bytes after the first occurrence of `mark`.
 fn after<'a>(head: &'a [u8], mark: &[u8]) -> Option<&'a [u8]> {
     let at = head.windows(mark.len()).position(|bytes| bytes == mark)?;
     head.get(at.checked_add(mark.len())?..)

@@ -1,4 +1,4 @@
-//! A connection to the server that is kept: a new one may not be let in when the server is full.
+//! A persistent connection to the local server. It stays open because a server at `maxclients` would refuse a new one.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -11,10 +11,10 @@ use tracing::debug;
 use crate::link::{Link, LinkError, orphan};
 use crate::settings::Server;
 
-/// How long the server may take to answer, also if it has to be connected to first.
+/// The timeout for a command, including any connection attempt.
 pub(crate) const PATIENCE: Duration = Duration::from_millis(500);
 
-/// The connection, made when it is first needed, and again when it was lost.
+/// The connection, which is opened on first use and again after a failure.
 #[derive(Debug)]
 pub(crate) struct KeptLink {
     server: Server,
@@ -23,7 +23,7 @@ pub(crate) struct KeptLink {
 }
 
 impl KeptLink {
-    /// To a server, at which the agent has the password in `users`.
+    /// Prepares a connection that logs in with the agent's password in `users`.
     pub(crate) fn new(server: Server, users: PathBuf) -> Self {
         Self {
             server,
@@ -32,7 +32,7 @@ impl KeptLink {
         }
     }
 
-    /// Sends one request that is obeyed or refused; returns its reply. Neither a refusal nor a late reply costs the connection.
+    /// Sends one command and returns its reply. The connection survives an error reply or a timeout.
     pub(crate) async fn order(&self, words: &[&str]) -> Result<Frame, LinkError> {
         let obeyed = timeout(PATIENCE, async {
             let mut kept = self.link.lock().await;

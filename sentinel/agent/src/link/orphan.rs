@@ -1,7 +1,8 @@
-//! Finds out that the server has ended a connection without a word.
+//! Detects a connection that the server has dropped without closing the socket.
 //!
-//! A child that writes a snapshot has copies of all connections. Redis 7.0 only closes its own, so that one which it cuts off,
-//! as in every change of roles, stays open and silent until the snapshot is written: for minutes, with much data.
+//! A forked child that writes a snapshot inherits all sockets, and Redis 7.0 closes only the parent's descriptor. A client that it
+//! disconnects, as in every role change, therefore sees an open but silent connection until the snapshot is complete. With much
+//! data that takes minutes.
 
 use std::path::Path;
 use std::time::Duration;
@@ -11,14 +12,14 @@ use tokio::time::{sleep, timeout};
 use super::Link;
 use crate::settings::Server;
 
-/// How long a question may go unanswered until another connection is tried.
+/// How long a request may go unanswered before a second connection is tried.
 const SUSPICION: Duration = Duration::from_millis(100);
-/// How much later than on the new connection a server that was only held up may answer on the old one.
+/// How long a server that was merely stalled gets to reply on the old connection, after it has replied on the new one.
 const GRACE: Duration = Duration::from_millis(20);
 /// How long a login may take. The new connection can be orphaned too.
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// To be awaited beside an answer: if this ends first, none will come. Returns a connection that the server has let in meanwhile.
+/// Race this against a reply: if it finishes first, the reply will never arrive. Returns a new, authenticated connection.
 pub(crate) async fn replacement(server: &Server, users: &Path) -> Link {
     loop {
         sleep(SUSPICION).await;

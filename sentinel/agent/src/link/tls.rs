@@ -1,10 +1,10 @@
-//! TLS to the Dukes: when the agent speaks it, whom it believes, and what it shows. Its own port shows the same certificate.
+//! The agent's TLS client for Dukes and other pods. Its own HTTP port presents the same certificate.
 //!
-//! The agent encrypts whenever its server does among its own (`tls-replication`), and until the server has said whether it
-//! does. Nothing that happens in the network makes it speak in clear. The server is asked and no file, because a group that
-//! gives TLS up has Dukes without it sooner than it has new files.
+//! The agent encrypts whenever its server has `tls-replication` on, and also until the server has reported that setting. No network
+//! event can downgrade it to plaintext. It asks the server instead of reading a file, because when a group turns TLS off, its Dukes
+//! stop accepting TLS before the mounted files change.
 //!
-//! It believes whom Dukes believe: a certificate of the group's authorities with one of the group's names, of any age.
+//! Like the Dukes, it accepts a certificate from the group's CAs with one of the group's names, even if that has expired.
 
 use std::error::Error;
 use std::net::IpAddr;
@@ -30,30 +30,30 @@ use tracing::{info, warn};
 use super::Transport;
 use super::kept::KeptLink;
 
-/// What is in the folder: the certificate, its key, whom to trust, and the group's names, one a line.
+/// The files in the directory: the certificate, its key, the trusted CAs, and the group's names, one per line.
 const FILES: [&str; 4] = ["tls.crt", "tls.key", "ca.crt", "duke.names"];
-/// From one question to the server to the next.
+/// The interval between reads of the server's setting.
 const LOOK: Duration = Duration::from_millis(500);
 
 /// The texts of [`FILES`].
 type Texts = [String; FILES.len()];
 
-/// How an agent reaches the Dukes of a group that has a certificate.
+/// The TLS client of a group that has a certificate.
 pub(crate) struct Tls {
     folder: PathBuf,
     is_required: AtomicBool,
-    /// What was read last that could be used.
+    /// The last usable content of the files.
     identity: Mutex<Option<Arc<Identity>>>,
     /// Whether the last handshake failed: only the first failure in a row is logged.
     has_failed: AtomicBool,
 }
 
-/// Who the agent is, and whom it believes.
+/// The agent's certificate, and the client configuration built from the files.
 struct Identity {
     texts: Texts,
     certificate: Arc<CertifiedKey>,
     connector: TlsConnector,
-    /// One of the group's names, to ask for.
+    /// One of the group's names, which is sent as SNI.
     name: ServerName<'static>,
 }
 
@@ -65,7 +65,7 @@ impl fmt::Debug for Tls {
 }
 
 impl Tls {
-    /// By the files of a folder, which are read for each connection: they may have been changed.
+    /// Uses the files in a directory. They are read for each connection, because they may have changed.
     pub(crate) fn new(folder: PathBuf) -> Self {
         Self {
             folder,
@@ -80,7 +80,7 @@ impl Tls {
         self.is_required.load(Ordering::Relaxed)
     }
 
-    /// Does as the server does. What one said last holds while it is away.
+    /// Follows the server's `tls-replication` setting. The last value applies while the server is unreachable.
     pub(crate) async fn follow(&self, server: &KeptLink) -> ! {
         loop {
             let reply = server.order(&["CONFIG", "GET", "tls-replication"]).await;
@@ -96,12 +96,12 @@ impl Tls {
         }
     }
 
-    /// Shakes hands; when to give up is the caller's business.
+    /// Performs the handshake. The caller must apply a timeout.
     pub(crate) async fn handshake<T: Transport>(&self, stream: T) -> io::Result<TlsStream<T>> {
         self.handshake_with(stream, None).await
     }
 
-    /// The same. With a `host`, the handshake carries no server name.
+    /// Like `handshake`. With a `host`, it sends no server name.
     pub(crate) async fn handshake_with<T: Transport>(
         &self,
         stream: T,
@@ -120,7 +120,7 @@ impl Tls {
         shaken
     }
 
-    /// That of the files, or while these are half changed the one before.
+    /// The identity in the files, or the previous one while they are inconsistent.
     fn identity(&self) -> io::Result<Arc<Identity>> {
         let mut known = self.identity.lock().unwrap_or_else(PoisonError::into_inner);
         let read = read(&self.folder).and_then(|texts| match &*known {
@@ -161,7 +161,7 @@ impl Identity {
             .dangerous()
             .with_custom_certificate_verifier(Arc::new(verifier.with_names(names).at_any_time()))
             .with_client_cert_resolver(Arc::new(SingleCertAndKey::from(Arc::clone(&certificate))));
-        // All Dukes have one name, and each knows its own sessions only.
+        // All Dukes share one name, but each can resume only its own sessions.
         config.resumption = Resumption::disabled();
         Ok(Self {
             certificate,
@@ -181,7 +181,7 @@ fn read(folder: &Path) -> io::Result<Texts> {
     Ok([chain?, key?, authorities?, names?])
 }
 
-/// The reply to `CONFIG GET` of something that is `yes` or `no`.
+/// Parses the reply to `CONFIG GET` for a `yes` or `no` directive.
 fn read_switch(reply: &Frame) -> Option<bool> {
     let [_, value] = reply.as_array()? else {
         return None;

@@ -1,10 +1,11 @@
-//! Finds out that a server has lost its group, although it says that all is well.
+//! Detects a server that has lost its group although it reports a healthy role.
 //!
-//! A master that was replaced behind a cut is master to itself, and its replicas are in sync with it. A replica whose link is cut
-//! without a word takes that for alive until `repl-timeout`, a minute unless set. Neither has the group's writes, so that
-//! Services must not lead there, nor evictions count on its copy, whether or not an operator runs.
+//! A master that was replaced during a partition still reports itself as master, and its replicas report that they are in sync. A
+//! replica whose link is silently dropped considers it up until `repl-timeout`, which defaults to a minute. None of them has the
+//! group's writes, so Services must not route to them and evictions must not rely on their data, even without a running operator.
 //!
-//! Only evidence counts: Dukes who do not answer, or do not agree, make nobody unready. The server is told nothing.
+//! Only positive evidence counts: Dukes that are unreachable or disagree make no pod unready. This module only affects readiness,
+//! and never reconfigures the server.
 
 #[cfg(test)]
 mod tests;
@@ -20,29 +21,30 @@ use crate::dukes::Dukes;
 use crate::link::kept::KeptLink;
 use crate::readiness::Astray;
 
-/// From one look to the next while nothing is found.
+/// The interval between checks while nothing is wrong.
 const PERIOD: Duration = Duration::from_secs(5);
-/// The same while something is.
+/// The interval while there is a finding.
 const PERIOD_IN_DOUBT: Duration = Duration::from_millis(250);
-/// How long a finding has to last. Dukes put servers right sooner.
+/// How long a finding must persist. The Dukes normally correct a server sooner.
 const CONFIRMATION: Duration = Duration::from_secs(3);
-/// How long it stands without being found again. A lost packet must not make a pod ready, nor absent Dukes keep it unready.
+/// How long a finding stays valid without being confirmed. A lost packet must not make a pod ready, and unreachable Dukes must not
+/// keep it unready forever.
 const MEMORY: Duration = Duration::from_secs(30);
-/// By how many seconds a master's heartbeat may be late. With the confirmation that outlasts the ten for which Dukes bear with a
-/// busy master, whose replicas lack nothing.
+/// How many seconds a master's heartbeat may be late. Together with the confirmation time, this exceeds the ten seconds for which
+/// the Dukes tolerate a busy master, whose replicas lack no writes.
 const OVERDUE_SECONDS: u64 = 8;
 
-/// What one look finds.
+/// The result of one check.
 #[derive(Clone, Copy, Debug)]
 enum Look {
     Astray(Astray),
-    /// Nothing against what the server says of its role.
+    /// Nothing contradicts the role that the server reports.
     Sound,
-    /// It is or hears this master, and no majority of the Dukes names any.
+    /// The server is or follows this master, and no majority of the Dukes reports any master.
     Undecided(IpAddr),
 }
 
-/// Holds where one server's writes come from against whom the Dukes name.
+/// Compares the source of a server's writes with the master that the Dukes report.
 #[derive(Debug)]
 pub(crate) struct Upstream {
     server: KeptLink,
@@ -50,12 +52,13 @@ pub(crate) struct Upstream {
 }
 
 impl Upstream {
-    /// Of this server, in the group of these Dukes.
+    /// Creates the check for this server and its Dukes.
     pub(crate) const fn new(server: KeptLink, dukes: Dukes) -> Self {
         Self { server, dukes }
     }
 
-    /// Tells the `monitor` of each finding that lasts, and when there is none any more. One stands until the next has lasted.
+    /// Reports each persistent finding to the `monitor`, and clears it when it ends. A finding stays until the next one is
+    /// confirmed.
     pub(crate) async fn run(&self, monitor: &Monitor) -> ! {
         loop {
             sleep(PERIOD).await;
@@ -67,7 +70,8 @@ impl Upstream {
         }
     }
 
-    /// Looks again and again until something else is found, and returns that. Nothing if no look has told for long.
+    /// Repeats the check until its result changes, and returns the new one. Returns `None` if checks stay inconclusive for too
+    /// long.
     async fn follow(&self, astray: Astray, monitor: &Monitor) -> Option<Look> {
         let first = Instant::now();
         let mut last = first;
@@ -88,14 +92,14 @@ impl Upstream {
         None
     }
 
-    /// Nothing if the server does not tell.
+    /// Returns `None` if the server does not answer.
     async fn look(&self) -> Option<Look> {
         let reply = self.server.order(&["INFO", "replication"]).await.ok()?;
         let info = str::from_utf8(reply.as_text()?).ok()?;
         if field(info, "role")? == "master" {
             return Some(self.ask_dukes(self.dukes.announced.ip()).await);
         }
-        // It is -1 without a link, of which the server's role tells.
+        // The value is -1 while the link is down, which `ROLE` already shows.
         let Ok(unheard) = field(info, "master_last_io_seconds_ago")?.parse() else {
             return Some(Look::Sound);
         };
@@ -106,7 +110,7 @@ impl Upstream {
         Some(self.ask_dukes(followed).await)
     }
 
-    /// Whether a majority names this master. Ports say nothing: replicas may follow at the one for TLS.
+    /// Checks whether a majority reports this master. Ports are ignored, because replicas may use the TLS port.
     async fn ask_dukes(&self, master: IpAddr) -> Look {
         match self.dukes.consult_known().await.map(|it| it.master.ip()) {
             Some(named) if named == master => Look::Sound,
@@ -118,13 +122,13 @@ impl Upstream {
         }
     }
 
-    /// Whether a master without a write to pass on would have been heard within so many seconds.
+    /// Whether even an idle master should have sent a heartbeat within `unheard` seconds.
     async fn is_overdue(&self, unheard: u64) -> Option<bool> {
         let beyond = unheard.saturating_sub(OVERDUE_SECONDS);
         Some(beyond > 0 && beyond >= self.heartbeat_seconds().await?)
     }
 
-    /// All servers of a group have the same.
+    /// The heartbeat period, which is the same on all servers of a group.
     async fn heartbeat_seconds(&self) -> Option<u64> {
         self.server
             .setting("repl-ping-replica-period")

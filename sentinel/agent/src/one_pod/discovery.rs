@@ -50,7 +50,7 @@ impl Discovery {
         permission: Permission,
     ) -> io::Result<Self> {
         let listener = listen(address).await?;
-        // Connections inherit it.
+        // Accepted connections inherit the keepalive setting.
         SockRef::from(&listener).set_tcp_keepalive(&TcpKeepalive::new().with_time(KEEPALIVE))?;
         let port = Port::new(listener, tls.map(|it| it as _));
         let (permission, current) = watch::channel(permission);

@@ -1,4 +1,4 @@
-//! Tells from the Dukes' Service whether the whole group has been deleted. Kubernetes deletes that Service with its Pipeline.
+//! Detects from DNS whether the whole group has been deleted. Kubernetes deletes the Dukes' Service with its Pipeline.
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
@@ -11,9 +11,9 @@ use tracing::info;
 
 /// The pause before each lookup of a stopping agent.
 const PAUSE: Duration = Duration::from_millis(1500);
-/// From one lookup to the next while the pod runs. The operator replaces a Service that a user has deleted.
+/// The interval between lookups while the pod runs. The operator recreates a Service that a user has deleted.
 const REFRESH: Duration = Duration::from_mins(5);
-/// After so many lookups in a row without the Service, the group counts as deleted.
+/// After this many consecutive lookups without the Service, the group counts as deleted.
 const MISSES: u32 = 2;
 
 type Addresses = BTreeSet<SocketAddr>;
@@ -50,7 +50,7 @@ impl Service {
         }
     }
 
-    /// Waits until it is gone or has been replaced.
+    /// Waits until the Service is gone or has been replaced.
     pub(super) async fn await_removal(&self) {
         let mut misses = 0;
         while misses < MISSES {

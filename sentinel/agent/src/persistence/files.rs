@@ -1,4 +1,4 @@
-//! Moves data files out of the server's reach, and remembers the snapshot that has to stay.
+//! Moves outdated data files to a subdirectory that the server does not read, and records a snapshot that must be kept.
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};

@@ -1,4 +1,4 @@
-//! How one server process persists its data, and what follows from a change of that.
+//! Tracks the persistence mode of one server process, and derives the tasks that a change of mode requires.
 
 use duke_resp::info::field;
 
@@ -20,7 +20,7 @@ pub(super) struct Look {
 }
 
 impl Look {
-    /// Nothing if the server does not answer.
+    /// Returns `None` if the server does not answer.
     pub(super) async fn take(server: &KeptLink) -> Option<Self> {
         // `aof_enabled` in `INFO` is 0 after a failed full sync, although the server will resume its AOF.
         let question = ["CONFIG", "GET", "appendonly", "save", "shutdown-on-sigterm"];
@@ -85,12 +85,12 @@ pub(super) struct Process {
     /// Whether it has been master or in sync. Until then its files may be the only copy of the group's data.
     has_served: bool,
     needs_snapshot: bool,
-    /// `rdb_saves` at the last look.
+    /// `rdb_saves` at the last poll.
     saves: u64,
 }
 
 impl Process {
-    /// Takes in a look, and returns what has to be done now.
+    /// Records the result of a poll, and returns the tasks that are now due.
     pub(super) fn learn(
         &mut self,
         look: &Look,
@@ -133,7 +133,7 @@ impl Process {
         tasks
     }
 
-    /// Whether the server has changes that it will never write to its files, by the look that was learnt last.
+    /// Whether the server has changes that it will never write to its files, according to the last recorded poll.
     pub(super) fn outdates_files(&self, look: &Look) -> bool {
         self.mode == Some(Mode::Nothing)
             && self.has_served

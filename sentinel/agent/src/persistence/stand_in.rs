@@ -64,7 +64,7 @@ fn write(folder: &Path) -> io::Result<()> {
     File::open(log)?.sync_all()
 }
 
-/// Removes it unless a server has continued it. It would keep the space and the keys of an old snapshot.
+/// Removes the stand-in AOF unless a server has appended to it. It would keep the space and the keys of an old snapshot.
 pub(crate) fn remove_unused(folder: &Path) -> io::Result<()> {
     let log = folder.join(LOG);
     if fs::read_to_string(log.join(LIST)).is_ok_and(|text| text == manifest()) {

@@ -17,7 +17,7 @@ use crate::supervisor::{Fault, Supervisor};
 
 /// The subdirectory that holds the latest damaged files.
 const ASIDE: &str = "damaged";
-/// The lineage file goes first: after a power failure it must not vouch for an empty directory.
+/// The lineage file goes first: after a power failure it must not describe an empty directory.
 const ALL: &[&str] = &[NOTE, SNAPSHOT, OLDER_LOG, LOG];
 /// How long to wait for a healthy master. After that the agent exits, and checks again when its container restarts.
 const MASTER_TIMEOUT: Duration = Duration::from_secs(10);

@@ -1,7 +1,8 @@
 //! Keeps a restart from hiding that a replica has failed to apply commands.
 //!
-//! Such a replica has its master's offset without all of its data. Only a counter of the process shows that, so after a restart it
-//! would rejoin by partial resync and could be promoted.
+//! Such a replica has its master's offset without all of its data. Only an in-memory error counter shows that, so after a restart
+//! it would rejoin by partial resync and could be promoted. The agent therefore marks the data files, and discards them before the
+//! next start if a healthy master has the data.
 
 use std::fs::{self, File};
 use std::time::Duration;

@@ -1,8 +1,8 @@
-//! Whose the server's address is: the server's own, or the agent's for a while.
+//! Transfers the server's address between the server and the relay.
 //!
-//! A living server gives it up by listening on loopback alone, where the agent and its other neighbours
-//! in the pod find it; who is connected stays. That of a dead one is free, and the supervisor
-//! is kept from starting it again.
+//! A running server releases the address through `CONFIG SET bind` with loopback only. The pod's other processes still reach it
+//! there, and existing connections stay open. A dead server's address is already free, and the supervisor is kept from restarting
+//! it meanwhile.
 
 use std::io;
 use std::iter;
@@ -18,25 +18,25 @@ use crate::link::{Link, LinkError};
 use crate::settings::{Server, Settings};
 use crate::supervisor::Supervisor;
 
-/// Where a server listens that was not told otherwise.
+/// The server's default `bind` value.
 const EVERYWHERE: &str = "* -::*";
-/// How long a login may take, or sending clients away.
+/// The timeout for a login, and for disconnecting clients.
 const ORDER_PATIENCE: Duration = Duration::from_secs(1);
-/// From one attempt to the next.
+/// The interval between attempts.
 const RETRY: Duration = Duration::from_millis(10);
-/// The same, when the server refused.
+/// The interval after the server has refused a command.
 const REFUSED_RETRY: Duration = Duration::from_secs(1);
 
-/// The server's addresses, and what decides about those that others know.
+/// The server's addresses and ports.
 #[derive(Debug)]
 pub(super) struct Address {
-    /// By which the Dukes know the server.
+    /// The address by which the Dukes know the server.
     pub(super) announced: SocketAddr,
-    /// Where others find the server, or who stands in for it.
+    /// The ports at which other pods reach the server or the relay.
     pub(super) ports: Vec<Port>,
-    /// Where the server listens while its address is not its own.
+    /// Where the server listens while the relay has its address.
     loopback: IpAddr,
-    /// How the agent reaches the server in any case.
+    /// The address at which the agent can always reach the server.
     server: Server,
     users: PathBuf,
 }
@@ -44,16 +44,16 @@ pub(super) struct Address {
 /// One of the server's ports.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Port {
-    /// Where others find it.
+    /// The address that other pods use.
     pub(super) outer: SocketAddr,
-    /// Where its neighbours in the pod find it in any case.
+    /// The loopback address, at which the server always listens.
     pub(super) inner: SocketAddr,
-    /// Whether TLS is spoken there.
+    /// Whether the port uses TLS.
     pub(super) is_secured: bool,
 }
 
 impl Port {
-    /// Where a client that comes here finds the master, which the Dukes name by its port without TLS.
+    /// The master's address that corresponds to this port. The Dukes report a master by its plaintext port.
     pub(super) const fn to(self, master: SocketAddr) -> SocketAddr {
         if self.is_secured {
             SocketAddr::new(master.ip(), self.outer.port())
@@ -68,12 +68,12 @@ impl Port {
 pub(super) enum Claim {
     /// The server is dead.
     Dead,
-    /// The server agreed, on this connection.
+    /// The server released its address on this connection.
     Living(Link),
 }
 
 impl Address {
-    /// Of a server whose ports are known.
+    /// Returns `None` if the server's ports are unknown.
     pub(super) fn new(settings: &Settings) -> Option<Self> {
         let announced = settings.announced();
         if matches!(settings.server, Server::Socket(_)) && settings.tls_port.is_none() {
@@ -97,7 +97,7 @@ impl Address {
         })
     }
 
-    /// Takes the address, whether the server lives or not.
+    /// Frees the address, whether the server is running or not.
     pub(super) async fn claim(&self, supervisor: &Supervisor) -> Result<Claim, LinkError> {
         if !supervisor.has_server() {
             return Ok(Claim::Dead);
@@ -106,21 +106,21 @@ impl Address {
         self.listen_on(&loopback, None).await.map(Claim::Living)
     }
 
-    /// Has a running server listen on loopback only.
+    /// Makes a running server listen on loopback only.
     pub(super) async fn vacate(&self, link: &mut Link) -> Result<(), LinkError> {
         listen(link, &self.loopback.to_string()).await
     }
 
-    /// A connection on which the address can be [given back](Self::give_back) at once, if the server lets the agent in with so much
-    /// `patience`. Nobody listens there until that is done.
+    /// Logs in within `patience`, so that the address can be [returned](Self::give_back) at once. No process listens there between
+    /// the relay's end and that command.
     pub(super) async fn prepare_return(&self, patience: Duration) -> Option<Link> {
         let entered = timeout(patience, Link::enter(&self.server, &self.users));
         entered.await.ok()?.ok()
     }
 
-    /// Has the server listen everywhere, unless it is dead: then it does so when it is started.
+    /// Makes the server listen on all addresses again. A dead server does so when it is restarted.
     ///
-    /// Never gives up, since nobody else would do it: not even when the server does not let the agent in.
+    /// It retries forever, even if the login is refused, because nothing else would restore the address.
     pub(super) async fn give_back(&self, mut link: Option<Link>) {
         loop {
             let pause = match self.listen_on(EVERYWHERE, link.take()).await {
@@ -136,7 +136,8 @@ impl Address {
         }
     }
 
-    /// Once the order is sent its answer is waited for, however late: the server may have to be told more on this very connection.
+    /// Once the command is sent, its reply is awaited without a timeout, because this connection may be the only one left for a
+    /// retry.
     async fn listen_on(&self, addresses: &str, link: Option<Link>) -> Result<Link, LinkError> {
         let mut link = match link {
             Some(link) => link,
@@ -149,10 +150,10 @@ impl Address {
     }
 }
 
-/// Has a server listen at these addresses, or, if it cannot, where it did before.
+/// Makes a server listen at these addresses, or at all addresses if that fails.
 ///
-/// One that is told so in the moment in which it forks, as for a snapshot, finds its port taken by the child, and then listens
-/// nowhere: nobody else could connect to tell it again.
+/// If the server forks at that moment, for example for a snapshot, the child holds the port and the server ends up listening
+/// nowhere. Only this connection can then repair it.
 async fn listen(link: &mut Link, addresses: &str) -> Result<(), LinkError> {
     loop {
         let told = link.order(&["CONFIG", "SET", "bind", addresses]).await;
@@ -167,7 +168,7 @@ async fn listen(link: &mut Link, addresses: &str) -> Result<(), LinkError> {
     }
 }
 
-/// Whether nobody is there: a socket of a server that never ran has no file.
+/// Whether no server is there. The Unix socket of a server that never ran does not exist.
 fn is_absence(error: &io::Error) -> bool {
     matches!(
         error.kind(),
@@ -176,9 +177,9 @@ fn is_absence(error: &io::Error) -> bool {
 }
 
 impl Claim {
-    /// Cuts off the server's clients, so that they come again and find the agent. The group's own programs stay.
+    /// Disconnects the server's applications, so that they reconnect to the relay. The group's own programs stay connected.
     ///
-    /// Who cannot be cut off is told by the server itself that it takes no writes.
+    /// A client that is not disconnected gets `READONLY` from the server.
     pub(super) async fn send_clients_away(self) {
         let Self::Living(mut link) = self else {
             return;

@@ -24,7 +24,7 @@ use self::session::Session;
 const ACCEPT_RETRY: Duration = Duration::from_millis(100);
 /// The reply to an agent that may start its server.
 const START: u8 = b'+';
-/// The same, if the previous agent died with a master.
+/// The reply if the previous agent died with a master.
 const START_AFTER_MASTER: u8 = b'!';
 
 fn socket_path() -> Option<PathBuf> {

@@ -1,8 +1,8 @@
-//! Who comes, by the first thing it says.
+//! Classifies a connection to the relay by its first bytes: an application, or one of the group's own programs.
 //!
-//! The group's own programs mean this very server and no other: a Duke, an operator or a replica that was
-//! led to the next master would take that for this one. Each of them logs in before anything else. By TLS that cannot be
-//! heard, but whom they look for can: they know servers by address and name nobody, while clients of the Service name a host.
+//! The group's programs must reach this particular server. A Duke, operator or replica that was forwarded to the new master would
+//! mistake it for this one. In plaintext they are recognised by the user in their first login. With TLS the login is hidden, so SNI
+//! decides: they connect by IP address and send no server name, while clients of the Service send a host name.
 
 use std::io;
 
@@ -12,15 +12,15 @@ use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 
 /// The users of the group's own programs.
 const OWN: [&[u8]; 5] = [b"agent", b"duke", b"exporter", b"operator", b"replica"];
-/// The largest login, in bytes. Whoever says more at once before it is understood is a client.
+/// The maximum size of a login, in bytes. A longer incomplete first request is treated as an application's.
 const LOGIN_MAX: usize = 1024;
-/// The largest beginning of a TLS connection, in bytes.
+/// The maximum size of a TLS `ClientHello`, in bytes.
 const HELLO_MAX: usize = 16 * 1024;
 
-/// Who comes to the server's address.
+/// The kind of program that has connected.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Origin {
-    /// A client of the data, who wants the master.
+    /// An application, which wants the master.
     Client,
     /// One of the group's own programs.
     Own,
@@ -31,11 +31,11 @@ pub(crate) fn is_own(user: &[u8]) -> bool {
     OWN.contains(&user)
 }
 
-/// Listens until it is clear who comes, by TLS or without; returns also what was said so far.
+/// Reads until the connection can be classified. Also returns the bytes that must still be forwarded.
 ///
 /// # Errors
 ///
-/// When the connection ends first.
+/// The connection ends or fails first.
 pub(super) async fn listen(
     stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
     is_secured: bool,
@@ -47,7 +47,7 @@ pub(super) async fn listen(
     }
 }
 
-/// Whoever names the host it looks for is a client.
+/// A TLS client that sends a server name is an application.
 async fn listen_to_hello(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<(Origin, BytesMut)> {
     let mut said = BytesMut::new();
     let mut acceptor = Acceptor::default();
@@ -63,7 +63,7 @@ async fn listen_to_hello(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<(O
         let names_host = match acceptor.accept() {
             Ok(Some(hello)) => hello.client_hello().server_name().is_some(),
             Ok(None) if said.len() < HELLO_MAX => continue,
-            // The server itself says best what is wrong with it.
+            // Leave an invalid handshake to the local server, which reports the error best.
             Ok(None) | Err(_) => false,
         };
         let origin = if names_host {
@@ -75,7 +75,7 @@ async fn listen_to_hello(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<(O
     }
 }
 
-/// A replica says PING before it logs in, and waits for the answer.
+/// Answers an initial `PING` itself, because a replica waits for that reply before it logs in.
 async fn listen_to_login(
     stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
 ) -> io::Result<(Origin, BytesMut)> {
@@ -100,13 +100,13 @@ async fn listen_to_login(
 
 #[derive(Debug, Eq, PartialEq)]
 enum First {
-    /// A client of the data.
+    /// An application.
     Client,
     /// One of the group's own programs.
     Own,
-    /// Something that has not come whole yet.
+    /// An incomplete request.
     Part,
-    /// Nothing but PING.
+    /// Only a `PING`.
     Ping,
 }
 

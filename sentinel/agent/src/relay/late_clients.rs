@@ -1,9 +1,8 @@
-//! Clients that come to a former master because the Service still leads there: cut off once it does not any more.
+//! Disconnects clients that reached a former master while the Service still routed to it.
 //!
-//! The Dukes cut a former master's clients off when they replace it. Who comes again by the Service within the next three
-//! seconds may meet the same server, and would be told for ever that it takes no writes. Where the agent can stand in for
-//! the server it passes such clients on ([`crate::relay`]); but by TLS only those that name the host they look for, and not
-//! those that came before it had the address.
+//! The Dukes disconnect a master's clients when they demote it. A client that reconnects through the Service within three seconds
+//! may reach the same server, and would get `READONLY` forever. The [relay](crate::relay) forwards such clients, but not those that
+//! use TLS without SNI or arrived before it had the address. This module disconnects the rest once the Service has moved.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -20,16 +19,16 @@ use crate::readiness::{Knowledge, Replication, Role};
 use crate::relay;
 use crate::settings::{Server, Settings};
 
-/// Who a client is that has named no user.
+/// The user of a client that has not named one.
 const DEFAULT_USER: &str = "default";
-/// How long the server may take to cut them off.
+/// The timeout for disconnecting clients, and the interval between attempts.
 const PATIENCE: Duration = Duration::from_secs(1);
-/// How often it is asked to. It may be dead, and started again as a replica that nobody is led to.
+/// The number of attempts. The server may be dead, and then restarts as a replica to which the Service does not route.
 const ATTEMPTS: usize = 3;
 /// How long after that a rejected write is taken as a sign that a Service still leads here.
 const WATCH: Duration = Duration::from_mins(1);
 
-/// Cuts them off.
+/// Disconnects a former master's applications.
 #[derive(Debug)]
 pub(crate) struct LateClients {
     server: Server,
@@ -37,7 +36,7 @@ pub(crate) struct LateClients {
 }
 
 impl LateClients {
-    /// Those of the server of these settings.
+    /// Creates it for the server in these settings.
     pub(crate) fn new(settings: &Settings) -> Self {
         Self {
             server: settings.server.clone(),
@@ -45,7 +44,7 @@ impl LateClients {
         }
     }
 
-    /// Does so each time that the server has ceased to be master.
+    /// Disconnects late clients each time that the server stops being master.
     pub(crate) async fn run(&self, monitor: &Monitor) -> ! {
         loop {
             monitor.wait_until(Knowledge::is_master).await;
@@ -68,8 +67,8 @@ impl LateClients {
         }
     }
 
-    /// Cuts off every application that is connected after a `pause`, unless the server is master again before: then they have
-    /// come to the right one. The Dukes stay, who may be making it master just now.
+    /// Disconnects all applications after a `pause`, unless the server has become master again. The Dukes stay connected, because
+    /// they may be promoting it at that moment.
     pub(super) async fn send_away(
         &self,
         pause: Duration,
@@ -126,7 +125,7 @@ impl LateClients {
     }
 }
 
-/// Ends the connections of all users but the group's own; first those of the one that most clients are.
+/// Disconnects all users except the group's own, beginning with the default user, which most clients use.
 pub(super) async fn cut_off_applications(link: &mut Link) -> Result<(), LinkError> {
     link.order(&["CLIENT", "KILL", "USER", DEFAULT_USER])
         .await?;

@@ -1,4 +1,5 @@
-//! The agent listening at the server's addresses, and the connections that it passes on.
+//! Accepts connections at the server's ports, and forwards applications to the master and the group's own programs to the local
+//! server.
 
 use std::future::poll_fn;
 use std::io;
@@ -26,23 +27,23 @@ use crate::metrics::Metrics;
 use crate::monitor::Monitor;
 use crate::readiness::Knowledge;
 
-/// Connections that are passed on at a time, if the process may have so many open files.
+/// The maximum number of forwarded connections, if the open file limit allows it.
 const CONNECTIONS_MAX: u64 = 400;
-/// Open files for each: two that it needs, and as many left for the kubelet's questions and the Dukes'.
+/// File descriptors per connection: two for its sockets, and two that stay free for probes and queries to the Dukes.
 const FILES: u64 = 4;
 /// How long connecting to a server may take.
 const CONNECT_PATIENCE: Duration = Duration::from_secs(1);
-/// How long the group's own programs are still passed on in the end. A replica that is cut off in its handshake tries again only
-/// a second later, and at once behind it.
+/// How long the group's own programs stay connected after the last round. A replica that is disconnected during its handshake
+/// retries only a second later, but at once if the handshake was complete.
 const HANDSHAKE: Duration = Duration::from_millis(100);
-/// Rest after a connection could not be accepted.
+/// The delay after a failed `accept`.
 const PAUSE: Duration = Duration::from_millis(10);
 
-/// Somebody listening in the server's place.
+/// The relay's listeners and connections.
 #[derive(Debug)]
 pub(super) struct Listener {
     listeners: Vec<(TcpListener, Port)>,
-    /// How many connections may be passed on at a time.
+    /// The maximum number of forwarded connections.
     places: usize,
     shared: Arc<Shared>,
     tunnels: Tunnels,
@@ -54,18 +55,18 @@ struct Shared {
     /// The address by which the Dukes know the local server.
     announced: SocketAddr,
     monitor: Arc<Monitor>,
-    /// Whether a client of the data has come in this round.
+    /// Whether an application has connected in this round.
     had_client: AtomicBool,
     /// Whether the last round is over. The group's own programs stay connected until then.
     is_closing: watch::Sender<bool>,
 }
 
-/// The connections that are passed on.
+/// The forwarded connections.
 #[derive(Debug)]
 pub(super) struct Tunnels {
-    /// For those of the present round.
+    /// Signals the end of the current round to its connections.
     is_over: watch::Sender<bool>,
-    /// To whom clients are led. Their connections end when that changes, or is known to nobody any more.
+    /// The master to which clients are forwarded. Their connections close when it changes, or when all senders are dropped.
     master: watch::Sender<SocketAddr>,
     tasks: JoinSet<()>,
 }
@@ -98,12 +99,12 @@ impl Listener {
         })
     }
 
-    /// What says to whom clients are led.
+    /// The handle for changing the master to which clients are forwarded.
     pub(super) fn leads_to(&self) -> watch::Sender<SocketAddr> {
         self.tunnels.master.clone()
     }
 
-    /// Passes connections on.
+    /// Accepts and forwards connections.
     pub(super) async fn serve(&mut self, metrics: &Metrics) -> ! {
         loop {
             let (accepted, port) = self.accept().await;
@@ -134,7 +135,7 @@ impl Listener {
         }
     }
 
-    /// The next connection, and where it came in.
+    /// The next connection, and the port that accepted it.
     async fn accept(&self) -> (io::Result<(TcpStream, SocketAddr)>, Port) {
         poll_fn(|context| {
             let mut listeners = self.listeners.iter();
@@ -147,28 +148,28 @@ impl Listener {
         .await
     }
 
-    /// Has each client's connection end when nobody waits for an answer on it: only a new one shows where proxies lead by now.
-    /// Returns whether a client has come since that was done last.
+    /// Closes each application's connection once it has no pending request, because only a new connection shows where the Service
+    /// routes now. Returns whether an application connected during the round.
     pub(super) fn end_round(&mut self) -> bool {
         let ended = mem::replace(&mut self.tunnels.is_over, watch::Sender::new(false));
         ended.send_replace(true);
         self.shared.had_client.swap(false, Ordering::Relaxed)
     }
 
-    /// The same for good: from now on only the group's own programs are passed on.
+    /// Ends the last round. From now on, only the group's own programs are forwarded.
     pub(super) fn end_last_round(&self) {
         self.tunnels.is_over.send_replace(true);
         self.shared.is_closing.send_replace(true);
     }
 
-    /// Listens no more.
+    /// Closes the listeners.
     pub(super) fn close(self) -> Tunnels {
         self.tunnels
     }
 }
 
 impl Tunnels {
-    /// Waits for them to end after the last round, and cuts those that take too long, or are left when it `is_late`.
+    /// Waits for the connections to end after the last round. Aborts them after a timeout, or when `is_late` completes.
     pub(super) async fn end(mut self, is_late: impl Future<Output = ()>) {
         let ended = timeout(LAST_CLOSE, async {
             while self.tasks.join_next().await.is_some() {}
@@ -183,15 +184,15 @@ impl Tunnels {
     }
 }
 
-/// A connection that was accepted, and ends with a FIN however it is given up.
+/// An accepted connection that sends a FIN whenever it is dropped.
 ///
-/// To close a socket with an unread request only resets it. The client's node then keeps its translation of the Service's address
-/// for ten seconds, and sends the next connection from that port to this pod, which may be gone (Linux, `nf_conntrack`).
+/// Closing a socket with unread input sends only a reset. Linux's `nf_conntrack` on the client's node then keeps the Service's NAT
+/// entry for ten seconds, and sends the next connection from that source port to this pod, which may be gone.
 pub(super) struct Caller(pub(super) TcpStream);
 
 impl Drop for Caller {
     fn drop(&mut self) {
-        // It fails if the client is gone already.
+        // This fails if the client has already disconnected.
         drop(SockRef::from(&self.0).shutdown(Shutdown::Write));
     }
 }
@@ -219,7 +220,7 @@ async fn pass_on(
                 () = cut(shared.is_closing.subscribe()) => Ok(()),
             }
         }
-        // Nobody may be asking any more who is master.
+        // After the last round, the master's address may be outdated.
         Origin::Client if *is_over.borrow() => Ok(()),
         Origin::Client => {
             shared.had_client.store(true, Ordering::Relaxed);
@@ -283,7 +284,7 @@ pub(super) async fn connect(server: SocketAddr) -> io::Result<TcpStream> {
     Ok(stream)
 }
 
-/// How many connections there is room for. Asks for more open files first, if that is needed and allowed.
+/// How many connections the open file limit allows. Raises the limit first, if that is needed and permitted.
 pub(super) fn places() -> usize {
     let limit = getrlimit(Resource::Nofile);
     let wanted = CONNECTIONS_MAX * FILES;

@@ -1,7 +1,7 @@
-//! How long the relay or gate of a former master forwards clients to the new one. Pure.
+//! Schedules how long the relay or gate of a former master forwards clients to the new one. Does no I/O.
 //!
-//! Each round ends by disconnecting the clients, so that they reconnect through the Service. Another round follows if clients
-//! came during the last one, and only if it would end before the deadline.
+//! Each round ends by disconnecting the clients, so that they reconnect through the Service. Another round follows if clients came
+//! during the last one, and only if it would end before the deadline.
 
 use std::time::Duration;
 

@@ -26,7 +26,7 @@ const BUSY_TIMEOUT: Duration = Duration::from_secs(30);
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Preparation {
     Idle,
-    /// At this time.
+    /// A switchover was announced at this time.
     Requested(Instant),
     Listening,
 }

@@ -1,4 +1,4 @@
-//! One connection that is passed on, byte for byte.
+//! Forwards one connection byte for byte, and closes it between two requests when its round ends, so that no reply is lost.
 
 use std::io;
 use std::time::Duration;
@@ -9,7 +9,7 @@ use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use super::exchange::Exchange;
 
-/// How long requests that are under way in the end are waited for.
+/// How long pending requests may take after the end of a round.
 pub(crate) const LAST_ANSWER: Duration = Duration::from_secs(1);
 /// Subscribers are closed after all other clients, as in a Redis Sentinel failover. A Celery worker with `retry_on_timeout` hangs
 /// if its Pub/Sub connection closes before the one that waits for jobs.
@@ -18,7 +18,7 @@ const SUBSCRIBER_DELAY: Duration = LAST_ANSWER.saturating_add(Duration::from_mil
 pub(crate) const LAST_CLOSE: Duration = SUBSCRIBER_DELAY.saturating_add(Duration::from_millis(100));
 /// Bytes that are read at a time, in each direction.
 pub(super) const CHUNK: usize = 4096;
-/// How long a server that has answered may say nothing until it is taken to have answered everything.
+/// How long the server must be silent after a reply before all requests count as answered.
 pub(crate) const QUIET: Duration = Duration::from_millis(20);
 
 /// What the traffic so far shows about when the connection can be closed.
@@ -49,12 +49,13 @@ impl Progress {
     }
 }
 
-/// Carries what both sides say until they end. Once it `is_over` the client is heard no more, and it ends when
-/// what was said before is answered, or [`LAST_ANSWER`] later: whatever else comes is still the client's to say to somebody else.
+/// Forwards both directions, beginning with the client's bytes in `said`. Once the round `is_over`, it stops reading from the
+/// client, and closes when the pending requests are answered or after [`LAST_ANSWER`]. Later requests never reach the server, so
+/// the client can safely repeat them.
 ///
 /// # Errors
 ///
-/// When one side fails.
+/// Either side's connection fails.
 pub(crate) async fn carry(
     client: impl AsyncRead + AsyncWrite,
     server: impl AsyncRead + AsyncWrite,
@@ -71,7 +72,7 @@ pub(crate) async fn carry(
     let on_request = |bytes: &[u8]| progress.send_modify(|it| it.request(bytes));
     on_request(said);
     let round = async {
-        // Also when whoever could say so is gone.
+        // A dropped sender also ends the round.
         drop(is_over.wait_for(|over| *over).await);
         if progress.borrow().has_subscribed {
             sleep(SUBSCRIBER_DELAY).await;
@@ -109,7 +110,7 @@ fn is_subscription(request: &[u8]) -> bool {
         .any(|it| name.eq_ignore_ascii_case(it.as_bytes()))
 }
 
-/// Passes on what comes, and notes what happened before and after each part has arrived.
+/// Copies one direction, and calls `before` and `after` around the write of each chunk.
 async fn pump(
     mut from: impl AsyncRead + Unpin,
     mut to: impl AsyncWrite + Unpin,

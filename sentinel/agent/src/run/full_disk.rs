@@ -20,7 +20,7 @@ use crate::readiness::IN_SYNC;
 use crate::status::{Disk, Status};
 
 const PERIOD: Duration = Duration::from_secs(2);
-/// The same as the server's own pause between failing snapshots.
+/// The interval that the server itself keeps between failing snapshots.
 const SNAPSHOT_RETRY: Duration = Duration::from_secs(5);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
 /// A replica must have acknowledged the replication stream this recently.

@@ -1,5 +1,7 @@
-//! Keeps a server within its memory limit by commands: schedules its forks, delays writes, sizes the clients' share, disconnects
-//! a lagging replica, and reduces fragmentation. The guard in the supervisor measures the container, and has the last resorts.
+//! Keeps a server within its memory limit by sending it commands.
+//!
+//! It schedules forks, delays writes, limits client buffers, disconnects a lagging replica and reduces fragmentation. The memory
+//! guard in the supervisor measures the container, decides on the delays, and as a last resort stops a fork or the server.
 
 mod clients;
 mod forks;
@@ -23,7 +25,7 @@ use crate::link::kept::KeptLink;
 use crate::status::{Kind, Status};
 use crate::supervisor::{Reading, Supervisor};
 
-/// The shortest and the longest interval between two looks at the server.
+/// The shortest and the longest interval between polls of the server.
 const PERIOD: Duration = Duration::from_millis(50);
 const IDLE_PERIOD: Duration = Duration::from_secs(1);
 /// A replica that has been silent for longer, in seconds, is not worth a delay of writes.
@@ -89,7 +91,7 @@ impl Relief {
                 self.disconnect_replica(reading.limit / 64).await;
             }
             let is_busy = reading.has_fork || is_syncing || reading.is_exhausted;
-            // The buffers of this work would take the room of the next fork.
+            // Buffers freed by the fork or sync would otherwise take the memory that the next fork needs.
             if std::mem::replace(&mut was_busy, is_busy) && !is_busy && reading.is_near {
                 self.purge().await;
             }
@@ -186,12 +188,12 @@ impl Relief {
     }
 }
 
-/// The replicas' buffers, as far as they exceed the backlog.
+/// The bytes of the replicas' buffers that exceed the backlog.
 fn replica_buffers(info: &Info) -> u64 {
     info.number("mem_clients_slaves")
 }
 
-/// The share of its keys that the fork has written. Its first report, after one key, says nothing about its speed.
+/// The share of its keys that the fork has written. Its first report, after one key, does not indicate its speed.
 fn fork_progress(info: &Info) -> f64 {
     let percent = info.text("current_fork_perc").parse::<f64>().ok();
     let has_begun = info.number("current_save_keys_processed") > 1;

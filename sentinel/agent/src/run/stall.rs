@@ -25,7 +25,7 @@ use crate::supervisor::{Process, Supervisor};
 const PING_PERIOD: Duration = Duration::from_millis(250);
 /// How long a reply may take before the server counts as stalled, and the interval between reports after that.
 const SAMPLE_PERIOD: Duration = Duration::from_millis(100);
-/// The interval between questions to the Dukes during a master's stall.
+/// The interval between queries to the Dukes during a master's stall.
 const MASTER_PERIOD: Duration = Duration::from_millis(10);
 /// A shorter stall is not fenced: the server may be in the middle of a role change.
 const FENCE_AFTER: Duration = Duration::from_millis(400);
@@ -146,7 +146,7 @@ impl Stalls {
         }
     }
 
-    /// To be awaited with a reply. Returns when the server was master during its stall, and the Dukes report another.
+    /// Race this against a reply. Returns when the server was master during its stall, and the Dukes report another.
     async fn wait_for_replacement(&self, identity: &Identity) {
         let started = Instant::now();
         let replaced = async {

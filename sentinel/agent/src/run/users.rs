@@ -1,9 +1,9 @@
-//! Gives the running server the passwords that its file of users has gained, and takes those that the file has lost.
+//! Applies password changes in the mounted ACL file to the running server.
 //!
-//! A server reads that file at its start only, and the file is renewed up to a minute after a password was changed. One that
-//! started in between would go by the former passwords until an operator looks. Nothing is decided here: a user is changed only if it
-//! has just the passwords of the former file. So one that was told already, or was told something newer, stays as it is. Which users
-//! there are, what they may do, and whether they need a password is left to the operator.
+//! A server reads that file only at startup, and the kubelet updates it up to a minute after a password change. A server that
+//! started in between would keep the old passwords until the operator corrected them. A user is changed only if the server has
+//! exactly the passwords of the previous file, so the agent never overwrites the operator's newer ones. The set of users, their
+//! permissions and `nopass` are left to the operator.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -17,21 +17,21 @@ use crate::link::LinkError;
 use crate::link::kept::KeptLink;
 use crate::settings::Settings;
 
-/// The file, beside the agent's password. Without one nothing is done.
+/// The ACL file, in the directory of the agent's password. Without it this module does nothing.
 const FILE: &str = "users.acl";
-/// From one look at it to the next.
+/// The interval between checks of the file.
 const PERIOD: Duration = Duration::from_secs(1);
 
 /// The users of one server.
 pub(super) struct Users {
     file: PathBuf,
     server: KeptLink,
-    /// The text whose passwords the server has, or newer ones.
+    /// The last content of the file that was applied. The server has its passwords, or newer ones.
     known: String,
 }
 
 impl Users {
-    /// Those of the server of these settings, as they are now.
+    /// Reads the file's current content.
     pub(super) fn new(settings: &Settings) -> Self {
         let file = settings.users.join(FILE);
         Self {
@@ -41,7 +41,7 @@ impl Users {
         }
     }
 
-    /// Follows the file for ever. A server that cannot be told is told later.
+    /// Polls the file forever. A change that cannot be applied is retried.
     pub(super) async fn run(mut self) -> ! {
         loop {
             sleep(PERIOD).await;
@@ -72,7 +72,8 @@ impl Users {
     }
 }
 
-/// The users that a server, which has `listed` them, has yet to be told of when a text became another one; with their passwords.
+/// The users whose passwords changed from `before` to `now` and are still the old ones in the server's `listed` rules, with their
+/// new hashes.
 fn changes<'t>(
     before: &'t str,
     now: &'t str,

@@ -1,4 +1,5 @@
-//! What the connections of one [ledger](crate::gate::ledger) share: how far their replies are released, and whether they go on.
+//! The state shared by all connections of one [ledger](crate::gate::ledger): which replies are released, and whether requests may
+//! pass.
 
 use std::cell::{Cell, RefCell};
 use std::task::Waker;
@@ -12,7 +13,7 @@ pub(super) enum Signal {
     /// Pass requests on.
     #[default]
     Flow,
-    /// Keep them, because their replies could not leave.
+    /// Hold requests back, because their replies could not be released.
     Stop,
     /// Close between two requests.
     Drain,

@@ -60,7 +60,7 @@ pub(super) struct Progress {
     pub(super) overdue: Option<Instant>,
     /// Whether a reply or the local server's answer is overdue.
     pub(super) is_stalled: bool,
-    /// The count in use, while the server is a master with a mandate.
+    /// The confirmation count in use, while the server is a master that the Dukes have authorised.
     pub(super) confirmations: Option<usize>,
     /// The change to log since the last report.
     pub(super) long_stall: Option<LongStall>,
@@ -208,7 +208,8 @@ impl State {
         self.settle(now)
     }
 
-    /// Takes new orders. The server `is_replaced` if it still acts as master while the Dukes name another.
+    /// Applies a new configuration and authorisation. The server `is_replaced` if it still acts as master while the Dukes name
+    /// another.
     pub(super) fn configure(
         &mut self,
         config: &Config,

@@ -244,7 +244,7 @@ async fn forward(
         greeted = greeted => greeted?,
         _ = rounds.changed() => return Ok(()),
     };
-    // Dukes, replicas and the operator mean the dead server, and must not mistake its successor for it.
+    // Dukes, replicas and the operator want the dead server, and must not mistake its successor for it.
     if origin == Origin::Own {
         return Ok(());
     }

@@ -42,7 +42,7 @@ pub(super) struct Clients {
     refreshed: Option<Instant>,
     configured_bytes: Option<String>,
     configured_count: Option<String>,
-    /// The connections at the last look.
+    /// The number of connections at the last poll.
     connected: u64,
     /// The values that the agent has set in place of the configured ones.
     bytes: Option<u64>,
@@ -116,7 +116,7 @@ impl Clients {
     }
 }
 
-/// The limits for a server that had `earlier` connections at the last look.
+/// The limits for a server that had `earlier` connections at the last poll.
 fn limits(info: &Info, earlier: u64, configured: u64, limit: u64) -> Limits {
     let (count, taken) = (
         info.number("connected_clients"),

@@ -1,7 +1,8 @@
-//! Starts the server's AOF rewrites and default snapshots when it has the group's turn, and holds that turn during any fork.
+//! Staggers AOF rewrites and default snapshots across a group. The master's agent gives one server at a time the turn to fork.
 //!
-//! All servers of a group receive the same writes, so their own triggers would make them fork together. The agent takes the
-//! rewrites over unless the configuration schedules them. It only anticipates snapshots.
+//! All servers of a group receive the same writes, so their own triggers would make them fork together. The agent takes over the
+//! scheduling of rewrites unless the configuration sets it. Snapshots stay enabled, and the agent starts them slightly early. It
+//! holds the turn during any fork of its server.
 
 mod schedule;
 
@@ -43,7 +44,7 @@ struct Process {
     /// Whether the agent's user may not run `BGREWRITEAOF`.
     is_denied: bool,
     has_default_snapshots: bool,
-    /// The replicas that the group should have, or 0 if the agent is not told.
+    /// The number of replicas that the group should have, or 0 if that is unknown.
     replicas: usize,
 }
 

@@ -24,7 +24,8 @@ const EFFORT: [(&str, &str); 4] = [
 type Level = u64;
 const RELIEVED: Level = 25;
 const DEFRAGMENT: Level = 33;
-/// Between these two, `maxmemory` falls to nothing. It falls slowly at first, because a little less data usually ends the growth.
+/// Between these two levels, `maxmemory` falls to 1 MiB. It falls slowly at first, because a little less data usually ends the
+/// growth.
 const LOWER: Level = 60;
 const EMPTY: Level = 90;
 
@@ -99,7 +100,7 @@ async fn defragment(relief: &Relief) -> bool {
     is_accepted
 }
 
-/// Buffers do not count: they pass, and have limits of their own.
+/// The current level. Buffers do not count, because they are temporary and have their own limits.
 fn level(info: &Info, limit: u64) -> Level {
     let passing = [
         "mem_not_counted_for_evict",

@@ -16,7 +16,7 @@ use crate::status::Kind;
 use crate::supervisor::{LAG_PAUSE, memory_to_apply};
 
 const PERIOD: Duration = Duration::from_millis(15);
-/// Once the lag delays writes, those between two samples decide the length of the next delay.
+/// The interval once the lag delays writes, because the writes between two samples determine the next delay.
 const PACED_PERIOD: Duration = Duration::from_millis(2);
 /// A replica that has lagged for longer is unready.
 const READY_MAX: Duration = Duration::from_secs(1);

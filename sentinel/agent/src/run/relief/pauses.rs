@@ -1,8 +1,9 @@
-//! Delays writes for as long as the guard asks, by short pauses of the master.
+//! Delays writes for as long as the memory guard requests, with short `CLIENT PAUSE WRITE` commands on the master.
 //!
-//! A pause only expires. `CLIENT UNPAUSE` would also end the pause of a switchover or a fence, and lose acknowledged writes.
+//! The agent only lets a pause expire. `CLIENT UNPAUSE` would also end the pause of a switchover or a fence, and lose acknowledged
+//! writes.
 //!
-//! A replica pauses its master too, unless it may [lag](super::lag).
+//! A replica's agent pauses the master too, unless the replica may [lag](super::lag).
 
 use std::io;
 use std::sync::Arc;
@@ -24,7 +25,7 @@ use crate::supervisor::{Memory, Reading};
 /// The longest single pause. A longer delay renews it, so that writes resume soon after the fork or the agent ends.
 const PAUSE_MAX: Duration = Duration::from_millis(30);
 const RENEWAL: Duration = Duration::from_millis(10);
-/// For how long writes wait again right after a delay, while the guard measures what the waiting ones have used.
+/// How long writes are paused again right after a delay, while the guard measures the memory that the released writes used.
 const STEP: Duration = Duration::from_millis(4);
 const RETRY: Duration = Duration::from_millis(100);
 
@@ -61,7 +62,7 @@ impl Master<'_> {
         Ok(Instant::now() + time)
     }
 
-    /// Has the server notice the `end` of a pause, which its timer would do up to 100 ms later.
+    /// Makes the server notice the `end` of a pause at once. Its timer could take another 100 ms.
     pub(super) async fn resume_at(&mut self, end: Instant) -> Result<(), LinkError> {
         sleep_until(end + Duration::from_millis(1)).await;
         self.pause(Duration::ZERO).await.map(drop)

@@ -1,7 +1,7 @@
-//! Decides when a server has a reason to fork. Pure.
+//! Decides when an AOF rewrite or a snapshot is due. Does no I/O.
 //!
-//! A rewrite costs by the size of the data in memory, however well that compresses. The AOF may therefore grow to a multiple of
-//! that size if the volume has room, which also bounds the time of its replay.
+//! The cost of a rewrite depends on the size of the data in memory, however well that compresses. The AOF may therefore grow to a
+//! multiple of that size if the volume has room. The multiple also limits the time to replay it.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -11,9 +11,9 @@ use super::Info;
 
 /// The operator's save points for a server without an AOF.
 pub(super) const SAVE_POINTS: &str = "900 1 300 10";
-/// The same as seconds and changes, with half a minute for the servers to take turns.
+/// Those save points as seconds and changes, half a minute earlier so that the servers can take turns.
 const EARLY_SAVE_POINTS: [(u64, u64); 2] = [(870, 1), (270, 10)];
-/// A rewrite is due at the servers' own least size of 64 MiB.
+/// The lower bound of the AOF's largest size. It makes a rewrite due at 64 MiB, the servers' default minimum.
 const LARGEST_MIN: u64 = 80 << 20;
 /// The shares of the largest size, in percent, from which a rewrite is due in a quiet moment, and at any time.
 const WHEN_QUIET: u64 = 60;
