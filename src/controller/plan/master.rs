@@ -1,4 +1,5 @@
-//! Which server is master: bootstrap, switchover requests, the Dukes' membership, role labels, restores and standbys.
+//! Plans everything that concerns the master: bootstrap, switchover requests, the Dukes' membership, role labels, restores and
+//! standbys. Pure.
 
 use self::{
     data_loss::Order, follow::Follow, membership::Membership, seeding::Seeding,

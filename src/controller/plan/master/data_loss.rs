@@ -1,16 +1,16 @@
-//! What a human orders by the annotation `kubernetes.lol/accept-data-loss: <pod>`, and the answer. Pure.
+//! Handles the annotation `kubernetes.lol/accept-data-loss: <pod>`, and derives the condition `DataLost`. Pure.
 //!
-//! | the group | the named pod | what is done |
+//! | The group | The named pod | Action |
 //! |---|---|---|
-//! | has a master that takes writes | is that master | a loss of data counts as accepted; the annotation is removed |
-//! | has a master that takes writes | is another | refused: nothing is to be accepted; the annotation is removed |
-//! | has none | is no data pod of it | refused; the annotation is removed |
-//! | has none | does not answer, or is loading | waits for it |
-//! | has none, but the Dukes do not find it lost, or are replacing it | answers | waits for the Dukes |
-//! | is being given one by evidence that is enough | is another | nothing; it is refused when the group has its master |
-//! | has none | answers | is made master under a new generation |
+//! | has a master that accepts writes | is that master | acknowledge the data loss, and remove the annotation |
+//! | has a master that accepts writes | is another pod | refuse, and remove the annotation |
+//! | has no master | is not one of its data pods | refuse, and remove the annotation |
+//! | has no master | does not respond, or is loading | wait for the pod |
+//! | has a master that the Dukes do not consider down yet, or are replacing | responds | wait for the Dukes |
+//! | is being bootstrapped on sufficient evidence | is another pod | none; refuse once the group has its master |
+//! | has no master | responds | promote it under a new generation |
 //!
-//! An order never outlives its answer: one that was left behind would choose a master years later.
+//! The annotation is always removed once it is answered. Left in place, it could select a master in an unrelated outage.
 
 use super::rollback;
 use crate::{
@@ -24,21 +24,21 @@ use crate::{
 
 const ACKNOWLEDGE: &str = ". To acknowledge the loss, annotate the Pipeline with";
 
-/// A human's order and what comes of it.
+/// The decision on a user's request to accept a data loss.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Order<'a> {
-    /// There is none.
+    /// There is no request.
     None,
     /// This pod is to become master.
     Seed(&'a DataPod),
-    /// It will be followed when something has happened; a sentence.
+    /// The request has to wait; the message explains why.
     Waiting(String),
-    /// It is answered and taken off the Pipeline.
+    /// Answer the request, and remove its annotation.
     Answered(OrderAnswer),
 }
 
 impl Order<'_> {
-    /// The answer, if the order can be answered now.
+    /// The answer to the request, if it is due.
     #[must_use]
     pub fn answer(self) -> Option<OrderAnswer> {
         match self {
@@ -48,7 +48,7 @@ impl Order<'_> {
     }
 }
 
-/// Reads the order of this moment.
+/// Decides on the current request.
 #[must_use]
 pub fn read<'a>(now: &GroupView<'a>) -> Order<'a> {
     let Some(order) = now.observed.order.as_deref() else {
@@ -95,7 +95,7 @@ pub fn read<'a>(now: &GroupView<'a>) -> Order<'a> {
     Order::Seed(pod)
 }
 
-/// The answer to an order that is not followed, whatever it says.
+/// Refuses a request, whichever pod it names.
 #[must_use]
 pub fn refusal(order: &str, why: &str) -> OrderAnswer {
     let note = format!("the operator did not promote {:?}: {why}", order.trim());
@@ -111,14 +111,13 @@ fn answer(order: &str, granted: bool, note: String) -> OrderAnswer {
     }
 }
 
-/// The master of a group that needs nobody to choose one.
+/// The master, if it is healthy and backed by a majority of the Dukes.
 fn serving<'a>(now: &GroupView<'a>) -> Option<&'a DataPod> {
     now.master
         .filter(|_| now.has_majority() && now.master_answers() && !now.master_is_down())
 }
 
-/// What the condition `DataLost` says; nothing for a group that never lost any. Once true it stays so
-/// until a human has accepted the loss.
+/// The verdict on `DataLost`. `None` unless a loss is new or unacknowledged. The condition stays true until a user accepts the loss.
 #[must_use]
 pub fn loss(now: &GroupView<'_>, order: &Order<'_>) -> Option<Verdict> {
     let kind = ConditionType::DataLost;
@@ -163,7 +162,7 @@ fn for_present_master(now: &GroupView<'_>, message: &str) -> String {
     )
 }
 
-/// The condition of a group that has lost something, and goes on with this master.
+/// The verdict for a group that has lost data and continues with `master`.
 #[must_use]
 pub fn lost(what: &str, master: &str) -> Verdict {
     let annotation = label::ACCEPT_DATA_LOSS;
@@ -191,8 +190,8 @@ pub(super) fn lost_in(now: &GroupView<'_>, what: &str, master: &str) -> Verdict 
     }
 }
 
-/// A master that the Dukes took back with nothing, in a group that had data: they do so when everybody is empty. Clients may
-/// have written there since.
+/// The master, if it restarted empty in a group that had data. The Dukes accept such a master when all servers are empty, and
+/// clients may have written to it since.
 #[must_use]
 pub fn began_empty<'a>(now: &GroupView<'a>) -> Option<&'a DataPod> {
     let (master, status) = (
@@ -207,7 +206,7 @@ pub fn began_empty<'a>(now: &GroupView<'a>) -> Option<&'a DataPod> {
     let is_new = *recorded.run_id.as_ref()? != report.run_id;
     let names = [&report.history.id, &report.history.before];
     let goes_on = names.iter().any(|name| status.histories.contains(name));
-    // How much a server read from its log it does not tell.
+    // A server does not report how many keys it loaded from its AOF.
     let has_log = report.last_save == LastSave::Logged || report.unwritten == Unwritten::Log;
     let may_have_read = report.keys_loaded > 0 || (has_log && report.keys > 0);
     (status.had_data == Some(true) && is_new && !goes_on && !may_have_read).then_some(master)

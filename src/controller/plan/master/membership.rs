@@ -1,8 +1,8 @@
-//! Feeds the Dukes: who the Dukes are, and which data nodes are of record. Pure.
+//! Keeps the Dukes' two membership lists up to date: the Dukes (the *roster*), and the data pods. Pure.
 //!
-//! Dukes themselves see to it that no two of them lead in one epoch, however their list changes: each version of it
-//! has to be in force before they take the next one. So the newest version is told to all that lack it, and only from
-//! one that is in force another is made. Nothing is remembered here between two looks.
+//! The Dukes themselves ensure that no epoch has two leaders across roster changes, by accepting a version only after the
+//! previous one has become active. The operator therefore sends the newest version to every Duke that lacks it, and derives a new
+//! version only from an active one. It keeps no state between reconciles.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -26,19 +26,19 @@ pub(crate) mod crowd;
 mod data_nodes;
 pub mod respread;
 
-/// The lists as they should be at every Duke.
+/// The lists that every Duke should have.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Membership {
     /// How many Dukes must agree that the master is down.
     pub quorum: u32,
     /// The Dukes.
     pub members: Vec<Member>,
-    /// The data nodes.
+    /// The addresses of the data servers.
     pub nodes: BTreeSet<SocketAddr>,
 }
 
 impl Membership {
-    /// The lists for this moment, or nothing while too few Dukes are known to begin.
+    /// The desired lists. `None` while too few Dukes are known to start a group, or the group follows a mover.
     #[must_use]
     pub fn of(now: &GroupView<'_>) -> Option<Self> {
         let members = members(now);
@@ -60,7 +60,7 @@ impl Membership {
         steps
     }
 
-    /// The same of the list of Dukes. Those who leave are told, too: they may still vote by the list before.
+    /// The steps that update the roster. Departing Dukes get it too, because they could still vote under the previous one.
     fn roster_steps(&self, now: &GroupView<'_>) -> Vec<Step> {
         let Some(newest) = now.newest else {
             return Vec::new();
@@ -90,10 +90,10 @@ impl Membership {
         now.answering().filter_map(step).collect()
     }
 
-    /// The list of Dukes after the newest one; the same, as long as that is not in force or is as wanted.
+    /// The roster after the newest one. That is the newest itself while it is not active yet, or needs no change.
     ///
-    /// Nor is there a next one while too few can be told to bring it into force. Whoever took it would vote with none of those
-    /// who are out of the operator's reach, and another operator might tell these another one.
+    /// There is also no next version while too few Dukes are reachable to activate it. Those that accepted it could no longer
+    /// vote with the unreachable ones, to which another operator might send a different version.
     fn next(&self, now: &GroupView<'_>, newest: &DukeReport) -> Roster {
         let next = self.next_members(now, newest);
         let changes = newest.members.iter().any(|one| !next.contains(one))
@@ -110,10 +110,10 @@ impl Membership {
         roster(now, &version, &next)
     }
 
-    /// Who is on it; the same, while too few of those who would stay are there to tell newcomers the group's past.
+    /// The members of the next roster. They stay unchanged while too few remaining Dukes could pass the election state to new ones.
     ///
-    /// Deleted Dukes that run on, for want of a kubelet, keep the group from being seeded, and may be the only ones
-    /// who remember it: they stay until those who come in their place have learnt from them.
+    /// Deleted Dukes that keep running because their kubelet is down prevent a bootstrap, and may hold the only election state.
+    /// They stay listed until their replacements have recovered that state from them.
     fn next_members(&self, now: &GroupView<'_>, newest: &DukeReport) -> Vec<Member> {
         let (listed, mut desired) = (&newest.members, self.members.clone());
         if !desired.iter().any(|one| is_among(listed, one)) {
@@ -128,7 +128,7 @@ impl Membership {
         next
     }
 
-    /// The same of the list of data nodes.
+    /// The steps that update the list of data servers.
     #[must_use]
     pub fn server_list_steps(&self, now: &GroupView<'_>) -> Vec<Step> {
         if self.nodes.is_empty() {
@@ -163,19 +163,19 @@ impl Membership {
     }
 }
 
-/// The lists of Dukes that follow one another.
+/// Three consecutive versions of the roster.
 struct Lists<'a> {
-    /// Of the newest.
+    /// The version of `newest`.
     version: &'a Version,
-    /// The one before the newest, as long as that is not in force.
+    /// The roster before the newest, while the newest is not active.
     former: Option<Roster>,
     newest: Roster,
     next: Roster,
 }
 
 impl Lists<'_> {
-    /// The one that a Duke is to be told now. Whoever belongs to the newest list and lacks it cannot take the one after
-    /// it. Nor can it take the newest without the one before, if nobody on the newest can tell that it holds it.
+    /// The roster to send to a Duke now. A member of the newest roster must hold it before it can accept the next. It may in turn
+    /// need the previous roster first, while the newest is not active.
     fn due(&self, report: &DukeReport) -> &Roster {
         let place = (report.version.generation, report.version.number);
         let lacks = |list: &&Roster| list.names(report) && place < (list.generation, list.number);
@@ -192,8 +192,8 @@ fn former(now: &GroupView<'_>, newest: &DukeReport) -> Option<Roster> {
     Some(roster(now, version, members))
 }
 
-/// The list of this version, as it is told. A version stands for names: whoever has another address by now is listed with that, or
-/// a list that is not in force yet might never be.
+/// Builds the roster of a version. A version fixes only the members' IDs, so each member is listed with its current address.
+/// Otherwise a pending roster might never become active.
 fn roster(now: &GroupView<'_>, version: &Version, members: &[Member]) -> Roster {
     let count = u32::try_from(members.len()).unwrap_or(u32::MAX);
     let present = |member: &Member| Member {
@@ -208,13 +208,13 @@ fn roster(now: &GroupView<'_>, version: &Version, members: &[Member]) -> Roster 
     }
 }
 
-/// Where the Duke of this name answers, if it does.
+/// The address at which the Duke with this ID responds, if it does.
 fn answers_at(now: &GroupView<'_>, id: &str) -> Option<SocketAddr> {
     let (pod, _) = now.answering().find(|(_, report)| report.id == id)?;
     pod.address()
 }
 
-/// Whether all Dukes are of the present template and number.
+/// Whether the Deployment has the desired number of Dukes, all with the current template.
 #[must_use]
 pub fn dukes_are_updated(now: &GroupView<'_>, deployment: Option<&Deployment>) -> bool {
     deployment.is_some_and(|live| {
@@ -237,8 +237,7 @@ pub(crate) fn may_replace_all(now: &GroupView<'_>) -> bool {
     now.is_fresh() || now.is_following() || now.cannot_be_seeded()
 }
 
-/// How many Dukes there should be for the moment: on the way down one less at a time, so that the
-/// ones that stay are always a majority of those on the list.
+/// The number of Dukes to run now. A scale-down removes one at a time, so that the remaining Dukes are always a majority of the roster.
 #[must_use]
 pub fn dukes_now(now: &GroupView<'_>) -> u32 {
     let desired = now.desired.dukes;
@@ -254,7 +253,7 @@ pub fn dukes_now(now: &GroupView<'_>) -> u32 {
         .answering()
         .filter(|(pod, _)| !pod.facts.is_overdue(now.observed.time));
     let settled = present.all(|(_, report)| is_up_to_date(now, report)) && now.has_majority();
-    // The Deployment would give up any one, since it takes all of them for alive.
+    // The Deployment regards an unreachable Ready Duke as healthy, and might remove a working one instead.
     let is_lost =
         |pod: &DukePod| pod.facts.ready && pod.facts.is_living() && pod.answer.given().is_none();
     size.saturating_sub(u32::from(
@@ -262,10 +261,10 @@ pub fn dukes_now(now: &GroupView<'_>) -> u32 {
     ))
 }
 
-/// Whether somebody who drains a node may take a Duke away now, as far as their readiness does not tell.
+/// Whether a node drain may evict a Duke now, for reasons that readiness does not show.
 ///
 /// # Errors
-/// Why not: a sentence for the budget's annotation.
+/// The reason against it, as a sentence for the PDB's annotation.
 pub fn may_be_evicted(now: &GroupView<'_>) -> Result<(), &'static str> {
     let is_lost = |pod: &DukePod| pod.facts.is_ready_in_vain() && pod.facts.is_living();
     if now.observed.dukes.iter().any(is_lost) {
@@ -277,7 +276,7 @@ pub fn may_be_evicted(now: &GroupView<'_>) -> Result<(), &'static str> {
     Ok(())
 }
 
-/// The Dukes on the newest list that should be gone by now, and remember the group.
+/// The Dukes on the newest roster that are stuck terminating and have election state.
 fn lingering(now: &GroupView<'_>) -> Vec<Member> {
     let all = now
         .remembering()
@@ -289,21 +288,22 @@ fn lingering(now: &GroupView<'_>) -> Vec<Member> {
     all.filter_map(member).collect()
 }
 
-/// Whether a Duke holds the newest list, and knows that it is in force.
+/// Whether a Duke holds the newest roster, and knows that it is active.
 fn is_up_to_date(now: &GroupView<'_>, report: &DukeReport) -> bool {
     let holds = |newest: &DukeReport| report.version == newest.version;
     report.in_force && now.newest.is_some_and(holds)
 }
 
-/// Every Duke whose id is known: from itself, or from what others hold of its address. One that does not answer stays
-/// as long as its pod is there, and one whose pod is gone until another takes its place: that it cannot be seen does
-/// not prove that it is dead, and a majority of fewer is none the safer.
+/// Every Duke whose ID is known, from its own report or from another Duke's roster.
+///
+/// An unresponsive Duke stays while its pod exists, and a deleted one until it is replaced. Absence does not prove that it has
+/// stopped, and a smaller majority would be no safer.
 fn members(now: &GroupView<'_>) -> Vec<Member> {
     let listed = now.newest.map_or(&[][..], |newest| &newest.members);
     let told: BTreeMap<SocketAddr, &Member> = now
         .answering()
         .flat_map(|(_, report)| &report.members)
-        // Its former address may be another one's by now.
+        // The previous address of a Duke that responds may belong to another Duke by now.
         .filter(|member| answers_at(now, &member.id).is_none())
         .map(|member| (member.address, member))
         .collect();
@@ -331,13 +331,13 @@ fn members(now: &GroupView<'_>) -> Vec<Member> {
     members
 }
 
-/// Whether a Duke is one of these. It may have another address since its node was started anew.
+/// Whether a Duke is among `members`, by ID. Its address may have changed with a restart of its node.
 fn is_among(members: &[Member], duke: &Member) -> bool {
     members.iter().any(|one| one.id == duke.id)
 }
 
-/// Those who are wanted and may be on the list after this one. Newcomers learn the group's past from a majority: no more
-/// of them come at a time than those who stay can tell. If nobody stays, nothing changes until the group is seeded.
+/// The desired Dukes that may be on the next roster. New Dukes recover the election state from a majority, so only as many join
+/// at once as the remaining ones can inform. If none remains, the roster stays unchanged until a bootstrap.
 fn successors(desired: &[Member], listed: &[Member]) -> Vec<Member> {
     let stays = |one: &Member| is_among(listed, one);
     let (mut next, new): (Vec<_>, Vec<_>) = desired.iter().cloned().partition(stays);
@@ -352,7 +352,7 @@ fn successors(desired: &[Member], listed: &[Member]) -> Vec<Member> {
     next
 }
 
-/// How many Dukes have to remember the group to tell the others, on a list of so many.
+/// How many Dukes on a roster of this size need election state so that the others can recover it.
 fn tellers(listed: usize) -> usize {
     majority(u32::try_from(listed).unwrap_or(u32::MAX)).min(listed.saturating_sub(1))
 }

@@ -1,8 +1,8 @@
-//! Writes down who is master, for those that ask Kubernetes: the role labels of the pods, by which
-//! Services select the master, the replicas and the Dukes, and who is in our EndpointSlices. Pure.
+//! Publishes the servers' roles to Kubernetes: the pod labels that the Services select, and the endpoints of the operator's own
+//! EndpointSlices. Pure.
 //!
-//! A pod whose processes are gone is out of the slices before anything else happens, since its
-//! address may soon be someone else's. While no Duke can be asked, what is on record stays.
+//! A pod whose processes have ended is removed from the slices first, because its address may soon be reused. While no Duke
+//! responds, the master in the status keeps its role.
 
 use std::net::SocketAddr;
 
@@ -29,10 +29,10 @@ use crate::{
     render::Endpoint,
 };
 
-/// Where our slices of the Service `pipeline-<NAME>` lead.
+/// The endpoints of the operator's slices for the Service `pipeline-<NAME>`.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Endpoints {
-    /// The master, until Kubernetes' own slices lead there.
+    /// The master, until Kubernetes' own slices list it.
     pub master: Option<Endpoint>,
     /// The Dukes.
     pub dukes: Vec<Endpoint>,
@@ -40,7 +40,7 @@ pub struct Endpoints {
     pub exporters: Vec<Endpoint>,
 }
 
-/// The pod that takes writes, as far as anybody knows.
+/// The master according to the Dukes or, if they report none, to the status.
 #[must_use]
 pub fn master_pod<'a>(now: &GroupView<'a>) -> Option<&'a DataPod> {
     if now.agreed.is_some() || now.is_following() {
@@ -58,29 +58,29 @@ pub fn master_pod<'a>(now: &GroupView<'a>) -> Option<&'a DataPod> {
         .find(|pod| !pod.facts.is_over() && !says_otherwise(pod))
 }
 
-/// The pod that is master at this moment, for people and programs that read the status; nobody
-/// while it is gone, held for dead or being replaced.
+/// The master to report in the status. `None` while it is gone, considered down or being replaced.
 #[must_use]
 pub fn present_master<'a>(now: &GroupView<'a>) -> Option<&'a DataPod> {
     let pod = master_pod(now).filter(|pod| !pod.facts.is_over())?;
     let holds = if now.has_majority() {
         !now.is_failing_over() && !now.master_is_down() && !says_otherwise(pod)
     } else {
-        // No majority of Dukes can be asked: only the server itself can say so.
+        // Without a majority of the Dukes, only the server itself can confirm its role.
         pod.answers_as_master()
     };
     holds.then_some(pod)
 }
 
-/// Whether a pod's server answers that it is no master.
+/// Whether a pod's server reports that it is not master.
 pub(crate) fn says_otherwise(pod: &DataPod) -> bool {
     pod.answer
         .given()
         .is_some_and(|report| report.role != Role::Master)
 }
 
-/// Whether the master's pod has to leave the Service since its server was started anew. One that has made way in a planned move
-/// stays until its successor is named: its agent is about to pass clients on, and proxies that find no pod refuse them for a second.
+/// Whether the master's pod must leave the Service because its server has restarted. A master that stepped down in a switchover
+/// stays until its successor is known: its agent is about to forward clients, and proxies without an endpoint would refuse them
+/// for a second.
 fn is_restarted(now: &GroupView<'_>, master: &DataPod) -> bool {
     let has_made_way = now.is_moving_master() && master.facts.role.as_deref() == Some(ROLE_MASTER);
     says_otherwise(master) && !has_made_way
@@ -113,10 +113,10 @@ pub(crate) fn publishes_unready_dukes(now: &GroupView<'_>) -> bool {
         && now.remembering().any(|(pod, _)| is_selected(pod))
 }
 
-/// Who is behind the Service `pipeline-<NAME>`.
+/// The desired endpoints of the operator's slices.
 #[must_use]
 pub fn endpoints(now: &GroupView<'_>) -> Endpoints {
-    // A server that was started anew at the master's address takes no writes and has no data yet.
+    // A server that restarted at the master's address accepts no writes and has no data yet.
     let master = master_pod(now)
         .filter(|pod| !is_restarted(now, pod) && is_passed_over(now, &pod.facts))
         .filter(|pod| pod.facts.terminating || !topology::is_starting(now))
@@ -160,11 +160,11 @@ pub fn endpoints(now: &GroupView<'_>) -> Endpoints {
     }
 }
 
-/// Whether a master runs, and Kubernetes' own slices do not lead there yet.
+/// Whether a master is running, and Kubernetes' own slices do not list it yet.
 ///
-/// They follow the labels, of which a new master changes two. Between them the Service would lead to nobody, and for a second
-/// after it, since Kubernetes changes the slices of a Service no more often: who connects then would be refused. That holds
-/// for a pod that is being deleted, too: of two that are deleted at once one may hand over to the other.
+/// Those slices follow the labels, and a master change needs two label writes. The Service would have no endpoint between them
+/// and for up to a second afterwards, because Kubernetes rate-limits slice updates. New connections would then be refused.
+/// Terminating pods count too: if two are deleted together, one may hand over to the other.
 fn is_passed_over(now: &GroupView<'_>, master: &PodFacts) -> bool {
     let runs = master.is_living() && master.main == MainContainer::Running;
     let serves = master.ready || (runs && !requires_readiness(now));
@@ -194,7 +194,7 @@ fn endpoint(facts: &PodFacts) -> Option<Endpoint> {
     })
 }
 
-/// The steps that make every pod's label say its role.
+/// The steps that update every pod's role label.
 #[must_use]
 pub fn label(now: &GroupView<'_>) -> Vec<Step> {
     label_data(now)
@@ -229,7 +229,7 @@ fn label_dukes(now: &GroupView<'_>) -> Vec<Step> {
         .collect()
 }
 
-/// A Duke on a dead node stays ready for most of a minute, in which each client that is led there waits in vain.
+/// A Duke's role label. A Duke on a dead node stays Ready for most of a minute, so the label takes it out of the Service sooner.
 fn role_of_duke(now: &GroupView<'_>, pod: &DukePod) -> &'static str {
     let is_it = |member: &SocketAddr| Some(member.ip()) == pod.facts.ip;
     let reports = now.remembering().map(|(_, report)| report);
@@ -237,7 +237,7 @@ fn role_of_duke(now: &GroupView<'_>, pod: &DukePod) -> &'static str {
     let was_out = pod.facts.role.as_deref() == Some(ROLE_OUT_OF_SYNC);
     let is_out = match pod.answer {
         Answer::Given(_) => false,
-        // It is let in again also if no other Duke is left to speak: it may be all that clients have.
+        // It is also readmitted if no other Duke can report on it, because it may be the only one that clients can reach.
         Answer::Missing(_) if was_out => missing.count() > 0,
         Answer::Missing(_) => pod.facts.ready && missing.count() >= now.majority(),
         Answer::NotAsked => was_out,
@@ -245,7 +245,7 @@ fn role_of_duke(now: &GroupView<'_>, pod: &DukePod) -> &'static str {
     if is_out { ROLE_OUT_OF_SYNC } else { ROLE_DUKE }
 }
 
-/// The old master's label comes first, so that the Service of the master never leads to two.
+/// Labels the data pods. The old master is relabelled first, so that the master Service never selects two pods.
 fn label_data(now: &GroupView<'_>) -> Vec<Step> {
     if now.is_following() {
         return label_followers(now);
@@ -266,12 +266,11 @@ fn label_data(now: &GroupView<'_>) -> Vec<Step> {
             step(&pod.facts, Some(role), why)
         })
         .collect();
-    // Nothing that may fail stands between the two labels that clients wait for.
+    // Keep the two label writes that clients wait for adjacent, with no step between them that could fail.
     steps.sort_by_key(|step| !step.action.is_foundation());
     let is_labelled = master.facts.role.as_deref() == Some(ROLE_MASTER);
     if is_restarted(now, master) {
-        // A server that was started anew takes no writes and may have no data until it has its role
-        // back, or another one has it.
+        // A restarted server accepts no writes and may be empty, until it or another server is promoted.
         let why = format!("{name} was restarted and is not master yet");
         steps.extend(is_labelled.then(|| step(&master.facts, None, why)));
     } else if !is_labelled {
@@ -315,12 +314,12 @@ fn label_followers(now: &GroupView<'_>) -> Vec<Step> {
     now.observed.data.iter().filter_map(relabel).collect()
 }
 
-/// The label of a pod that is not the master's; nothing if it stays as it is.
+/// The label for a pod other than the master. `None` leaves it unchanged.
 fn role_beside_master(now: &GroupView<'_>, pod: &DataPod) -> Option<&'static str> {
     if now.keeps_up(pod) {
         return Some(ROLE_REPLICA);
     }
-    // The first label is given when the first copy is complete.
+    // A pod gets its first label only after its initial sync.
     let role = pod.facts.role.as_deref()?;
     if pod.facts.ready && !pod.facts.terminating && is_cut_off(now, pod) {
         return Some(ROLE_OUT_OF_SYNC);
@@ -328,10 +327,10 @@ fn role_beside_master(now: &GroupView<'_>, pod: &DataPod) -> Option<&'static str
     (role == ROLE_MASTER || is_back_unseen(now, pod)).then_some(ROLE_REPLICA)
 }
 
-/// Whether a pod that does not keep up has lost the group, while the master has not.
+/// Whether a pod that does not keep up is partitioned from the group, while the master is not.
 ///
-/// Its readiness tells late, or never. An agent takes up to twenty seconds, one behind a cut does not hear that its master was replaced,
-/// and the pods of a dead node stay ready for most of a minute.
+/// Readiness shows this late or never. An agent takes up to twenty seconds, a partitioned one does not learn that its master was
+/// replaced, and the pods of a dead node stay Ready for most of a minute.
 fn is_cut_off(now: &GroupView<'_>, pod: &DataPod) -> bool {
     let has_master = !now.master_is_down() && !now.is_failing_over();
     let is_down = |server: &KnownNode| !server.up;
@@ -339,22 +338,22 @@ fn is_cut_off(now: &GroupView<'_>, pod: &DataPod) -> bool {
     match &pod.answer {
         Answer::Given(own) => is_lost || (now.says_in_sync(pod) && another_hears_more(now, own)),
         Answer::Missing(_) => is_lost,
-        // Right after a switch only the Duke that made it is heard.
+        // Right after a master change, only the Duke that led it may have answered.
         Answer::NotAsked => {
             pod.facts.role.as_deref() == Some(ROLE_MASTER) && now.how_many_find(pod, is_down) > 0
         }
     }
 }
 
-/// Whether another replica has heard the master well after this one: then that does not just stand still.
+/// Whether another replica has heard from the master much more recently, which rules out a stalled master.
 fn another_hears_more(now: &GroupView<'_>, own: &NodeReport) -> bool {
     let others = now.others().filter(|other| now.keeps_up(other));
     let mut reports = others.filter_map(|other| other.answer.given());
-    // Their seconds are whole ones.
+    // The values are rounded to whole seconds.
     reports.any(|other| own.unheard_seconds.saturating_sub(other.unheard_seconds) >= 2)
 }
 
-/// Whether a pod that the operator does not reach is a replica by its readiness and by the Dukes' word.
+/// Whether a pod that the operator cannot reach is a working replica, according to its readiness and the Dukes.
 fn is_back_unseen(now: &GroupView<'_>, pod: &DataPod) -> bool {
     let follows = |server: &KnownNode| server.up && server.role == ROLE_REPLICA;
     matches!(pod.answer, Answer::Missing(_)) && pod.facts.ready && now.most_find(pod, follows)

@@ -1,13 +1,16 @@
-//! Gives a group a master that has none and cannot get one by itself. Pure.
+//! Bootstrap ("seeding" in the code and the status): selects a master when the Dukes cannot elect one. Pure.
 //!
-//! Four cases. Either no majority of Dukes remembers the group, and none may exist behind a cut
-//! cable: they are given memory. Or the Dukes remember, but every data node was started anew at a
-//! new address, so that none of them is the node they know: they are told which one it is now. Or they
-//! miss nodes that confirmed writes, and disks that have all of these are back. Or a human has chosen.
-//! In all other cases the Dukes decide and nothing here happens. What was begun is brought to its end.
+//! The operator leaves the decision to the Dukes whenever they can make it. These are the main cases in which they cannot:
 //!
-//! `choice` says who becomes master and what is waited for; `absence` who may still be master out of
-//! sight; `evidence` whose data is newer; `record` what the status keeps for all that.
+//! - No majority of the Dukes has election state, and none can exist behind a partition. They get new state.
+//! - The Dukes have state, but every server restarted at a new address, so they recognise none of them.
+//! - The Dukes lack enough witnesses of confirmed writes, but disks that hold all of those writes are back.
+//! - A user has selected a pod with `accept-data-loss`.
+//!
+//! A bootstrap is recorded in the status before any server is promoted, so an interrupted one is completed later.
+//!
+//! `choice` selects the master or what to wait for, `absence` decides whether an unreachable server may still be master,
+//! `evidence` compares the servers' data, and `record` maintains the status fields that they rely on.
 
 use std::{collections::BTreeSet, net::SocketAddr};
 
@@ -50,23 +53,23 @@ mod lineage;
 pub(crate) mod promotion;
 pub(crate) mod record;
 
-/// In the reason of a seeding: what follows is lost by it.
+/// Precedes the description of the lost data in a bootstrap's reason.
 pub const IS_LOST: &str = "; data is lost: ";
 
-/// What is to be done about a missing master.
+/// The decision on a bootstrap.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Seeding {
-    /// Nothing: the Dukes decide.
+    /// None is needed: the Dukes decide.
     NotNeeded,
-    /// Something has to happen first; a sentence for the status.
+    /// It has to wait; the status message explains why.
     Waiting(String),
-    /// A human has to choose; a sentence with the choices.
+    /// A user has to choose; the message lists the choices.
     Undecided(String),
     /// These steps, in this order.
     Steps(Vec<Step>),
 }
 
-/// Decides whether the group needs a master from us, and takes the steps.
+/// Decides whether the group needs a bootstrap, and plans its steps.
 #[must_use]
 pub fn seed(now: &GroupView<'_>, state: &mut MasterState, order: &Order<'_>) -> Seeding {
     let has_to_choose = remember(now, state);
@@ -87,7 +90,7 @@ pub fn seed(now: &GroupView<'_>, state: &mut MasterState, order: &Order<'_>) -> 
         .answering()
         .filter(|(pod, _)| !pod.facts.terminating)
         .count();
-    // Of the Dukes there are to be: those of before may be gone.
+    // Count against the desired number of Dukes too, because the previous ones may be gone.
     let majority = view::majority(now.desired.dukes).min(now.majority());
     if answering < majority {
         return Seeding::Waiting(format!(
@@ -102,7 +105,7 @@ pub fn seed(now: &GroupView<'_>, state: &mut MasterState, order: &Order<'_>) -> 
     let Some(membership) = Membership::of(now).or(without_dukes) else {
         return Seeding::Waiting("too few Dukes have an IP address".to_owned());
     };
-    // Where the evidence is enough a human need not choose, and is told so when the group has its master.
+    // Sufficient evidence overrides a user's selection, which is answered once the group has its master.
     let choice = if has_to_choose {
         promotion::choose(now).unwrap_or_else(|| choice::choose(now, state))
     } else {
@@ -133,7 +136,7 @@ pub fn seed(now: &GroupView<'_>, state: &mut MasterState, order: &Order<'_>) -> 
     }
 }
 
-/// Updates the timers and departures in `memory`, and returns whether the operator has to choose a master.
+/// Updates the timers and departures in `state`, and returns whether the operator has to choose a master.
 pub(super) fn remember(now: &GroupView<'_>, state: &mut MasterState) -> bool {
     let has_to_choose = has_to_choose(now);
     state.leaderless_since =
@@ -143,7 +146,7 @@ pub(super) fn remember(now: &GroupView<'_>, state: &mut MasterState) -> bool {
     has_to_choose
 }
 
-/// A sentence that says what an order waits for, too.
+/// Prefixes a message with what a user's request is waiting for, if anything.
 fn with_order(why: String, order: &Order<'_>) -> String {
     match order {
         Order::Waiting(waits) => format!("{waits}; {why}"),
@@ -151,8 +154,7 @@ fn with_order(why: String, order: &Order<'_>) -> String {
     }
 }
 
-/// The nodes whose kubelets have to be asked before it can be decided: those from which data nodes of
-/// record have vanished, when a master is missing.
+/// The nodes whose kubelets must be checked before a bootstrap: those from which recorded data pods have vanished.
 #[must_use]
 pub fn nodes_to_ask(
     desired: &crate::controller::plan::Requirements,
@@ -166,7 +168,7 @@ pub fn nodes_to_ask(
     }
 }
 
-/// Whether the group is without anybody who could make a master.
+/// Whether the group needs a bootstrap, because its Dukes cannot produce a master.
 #[must_use]
 pub fn is_needed(now: &GroupView<'_>) -> bool {
     if now.is_dukeless() {
@@ -192,13 +194,14 @@ fn has_new_dukes(now: &GroupView<'_>) -> bool {
         && new.count() >= view::majority(now.desired.dukes)
 }
 
-/// Whether the Dukes cannot make a master, miss witnesses of which only disks can tell, or guard data that the spec gives up.
+/// Whether the operator must select the master. That is also the case if the Dukes refuse to elect one, and either the disks
+/// prove that no confirmed write is lost or the spec accepts the loss.
 fn has_to_choose(now: &GroupView<'_>) -> bool {
     let may_overrule = || choice::rests_on_disks(now) || one_pod::accepts_loss(now);
     is_needed(now) || (refusal(now).is_some() && may_overrule())
 }
 
-/// Whether a seeding has made its master, and has reached no Duke: they would never take that one.
+/// Whether a bootstrap promoted its master but reached no Duke. The Dukes would never adopt that master by themselves.
 pub(crate) fn is_half_seeded(now: &GroupView<'_>) -> bool {
     let status = &now.observed.status;
     let last = status.last_master.as_ref();
@@ -210,8 +213,8 @@ pub(crate) fn is_half_seeded(now: &GroupView<'_>) -> bool {
         && (!now.master_answers() || now.master_is_down())
 }
 
-/// Why a majority of Dukes that holds the master for lost makes nobody master, in their words: whoever
-/// is left may have less than a master that can come back.
+/// The Dukes' reason for promoting no server although a majority considers the master down. The remaining servers may have less
+/// data than a master that can still return.
 fn refusal<'s>(now: &GroupView<'s>) -> Option<&'s str> {
     // The Dukes have the last copy saved before they promote it.
     let is_saving = now
@@ -224,10 +227,10 @@ fn refusal<'s>(now: &GroupView<'s>) -> Option<&'s str> {
         .find(|reason| is_stuck && !reason.is_empty())
 }
 
-/// Whether the Dukes know a master that no longer exists, and nobody who could take its place.
+/// Whether the Dukes' master no longer exists, and they know no server that could replace it.
 ///
-/// Where the master they know is at its old address they promote it again by themselves, as they
-/// do with any replica that still has a role.
+/// If that master is still at its old address, the Dukes promote it again themselves, as they would any replica that still has
+/// its role.
 fn is_orphaned(now: &GroupView<'_>) -> bool {
     let is_refused = refusal(now).is_some();
     let is_unfit = |report: &NodeReport| is_unfit_to_lead(report, is_refused);
@@ -256,10 +259,10 @@ fn is_orphaned(now: &GroupView<'_>) -> bool {
         && !anyone_lives
 }
 
-/// Whether a server has nothing that Dukes go by: it follows nobody, or somebody from whom it never got anything.
+/// Whether the Dukes would not promote a server, because it has no master or never received data from its master.
 ///
-/// Where they say that nobody is fit (`is_refused`) it is enough that it has no place in a stream, as after a copy that was broken off, or
-/// has never been in touch, like one that has read its disk and was pointed at a master in its last seconds.
+/// If they have refused all servers (`is_refused`), either of two signs is enough: it has no replication position, as after an
+/// aborted sync, or it was never connected, as when it loaded its disk and was pointed at a dying master.
 fn is_unfit_to_lead(report: &NodeReport, is_refused: bool) -> bool {
     let is_served = match (report.was_in_touch, report.has_place()) {
         (true, true) => true,
@@ -270,17 +273,17 @@ fn is_unfit_to_lead(report: &NodeReport, is_refused: bool) -> bool {
     report.is_blank() || !may_lead
 }
 
-/// Who was chosen, and how.
+/// The selected pod, and the grounds for selecting it.
 struct Chosen<'a> {
     pod: &'a DataPod,
     why: &'a str,
-    /// What the group loses by it.
+    /// The data that the group loses with this choice.
     lost: Option<&'a str>,
     by_order: bool,
 }
 
 impl Chosen<'_> {
-    /// The order to become master, unless it is one. It holds only for what was chosen.
+    /// The command that promotes the server, unless it is master already. It fails if the server has changed since the selection.
     fn promotion(&self, now: &GroupView<'_>, server: SocketAddr) -> Option<Action> {
         let report = self.pod.answer.given()?;
         if report.role == Role::Master {
@@ -296,8 +299,8 @@ impl Chosen<'_> {
     }
 }
 
-/// Record, promote, tell, seed: in this order, so that a crash anywhere leaves something that the
-/// next pass can go on from.
+/// The steps of a bootstrap: record it in the status, promote the server, send the list of servers, and seed the Dukes. In this
+/// order, the next reconcile can resume after a crash at any point.
 fn steps(
     now: &GroupView<'_>,
     membership: &Membership,
@@ -312,7 +315,7 @@ fn steps(
     let (name, why) = (&chosen.pod.facts.name, chosen.why);
     let mut steps = Vec::new();
     let begun = begun(now, chosen.pod, node);
-    // A generation is that of one list of Dukes: two could elect apart.
+    // Each generation must have exactly one roster. Two rosters could elect different masters.
     let begun = begun.filter(|seed| state.is_seeding(seed.generation, &membership.members));
     let seed = begun.unwrap_or_else(|| {
         let generation = now.generation().saturating_add(1);
@@ -373,7 +376,7 @@ fn steps(
     steps
 }
 
-/// A seeding of this very node that was recorded and then interrupted before anyone else's.
+/// The recorded but interrupted bootstrap of this same server, unless a later one or an election has superseded it.
 fn begun(now: &GroupView<'_>, chosen: &DataPod, server: SocketAddr) -> Option<Seed> {
     let status = &now.observed.status;
     let generation = positive(status.seed_generation);
@@ -396,7 +399,7 @@ fn begun(now: &GroupView<'_>, chosen: &DataPod, server: SocketAddr) -> Option<Se
     })
 }
 
-/// Whether the status says that a seeding has begun and is not over.
+/// Whether the status shows an unfinished bootstrap.
 fn is_marked(now: &GroupView<'_>) -> bool {
     now.observed.status.conditions.iter().any(|known| {
         known.type_ == ConditionType::MasterAvailable.as_str()
@@ -404,8 +407,7 @@ fn is_marked(now: &GroupView<'_>) -> bool {
     })
 }
 
-/// The status that begins a seeding. Who was chosen is of record from now on: it may be master the
-/// moment after.
+/// The status that begins a bootstrap. It already records the selected pod, which may be master a moment later.
 fn recorded(now: &GroupView<'_>, chosen: &Chosen<'_>, seed: &Seed) -> PipelineStatus {
     let name = &chosen.pod.facts.name;
     let mut status = now.observed.status.clone();

@@ -1,14 +1,14 @@
-//! What a human orders by the annotation `kubernetes.lol/switchover-to: <pod>`, and the answer. Pure.
+//! Handles the annotation `kubernetes.lol/switchover-to: <pod>`. Pure.
 //!
-//! | the named pod | what is done |
+//! | The named pod | Action |
 //! |---|---|
-//! | is no data pod of the group, or is to be scaled away | refused |
-//! | is master | answered: it is so |
-//! | has all data, and the master answers | a Duke is asked to move the master there |
-//! | lacks something | it is waited for, half a minute in all; then the order is refused |
+//! | is not a data pod of the group, or is to be scaled away | refuse |
+//! | is master | answer that the request is fulfilled |
+//! | is in sync, and the master responds | ask a Duke for the switchover |
+//! | cannot take over yet | wait for up to 30 seconds in total, then refuse |
 //!
-//! From when a Duke was asked nobody is replaced until there is an answer. When the pod is master the order is off the
-//! Pipeline: it says who is to be master now, not for good.
+//! Once a Duke has been asked, no pod is replaced until the request is answered. The annotation is then removed: it asks for one
+//! switchover, and does not pin the master.
 
 use std::time::Duration;
 
@@ -31,27 +31,27 @@ use crate::{
     },
 };
 
-/// How long an order is tried to be followed.
+/// How long the operator tries to fulfil a request.
 pub const PATIENCE: Duration = Duration::from_secs(30);
 
 /// What a rolling update reports while a request holds it.
 pub(crate) const AWAITED: &str = "waiting for the requested switchover";
 
-/// What comes of an order.
+/// The decision on a switchover request.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Switchover {
-    /// There is none.
+    /// There is no request.
     None,
-    /// It is answered and taken off the Pipeline.
+    /// Answer the request, and remove its annotation.
     Answered(OrderAnswer),
-    /// A Duke is asked to move the master.
+    /// Ask a Duke for the switchover.
     Step(Step),
-    /// It will be followed when something has happened; a sentence.
+    /// The request has to wait; the message explains why.
     Waiting(String),
 }
 
 impl Switchover {
-    /// The pod that is ordered to be master, until the order is answered.
+    /// The requested pod, until the request is answered.
     #[must_use]
     pub fn target(&self, now: &GroupView<'_>) -> Option<String> {
         match self {
@@ -90,7 +90,7 @@ impl Switchover {
     }
 }
 
-/// Reads the order of this moment.
+/// Decides on the current request.
 #[must_use]
 pub fn read(now: &GroupView<'_>, state: &mut MasterState, outcomes: &Outcomes) -> Switchover {
     let Some(order) = now.observed.switchover.as_deref() else {
@@ -119,7 +119,7 @@ pub fn read(now: &GroupView<'_>, state: &mut MasterState, outcomes: &Outcomes) -
     decided
 }
 
-/// Whether the Dukes are at it: who is told then that nothing came of it may be told wrongly.
+/// Whether the Dukes may be executing the request, so that a refusal could turn out to be wrong.
 fn is_followed(now: &GroupView<'_>, outcomes: &Outcomes, known: &SwitchoverOrder) -> bool {
     let asked = lasted(outcomes.failover_asked, now.observed.at);
     let has_begun = known.asked && known.refusal.is_none() && asked < FAILOVER_PAUSE;
@@ -169,7 +169,7 @@ fn decide(now: &GroupView<'_>, outcomes: &Outcomes, known: &mut SwitchoverOrder)
     }
 }
 
-/// The answer to an order that is not followed, whatever it says.
+/// Refuses a request, whichever pod it names.
 #[must_use]
 pub fn refusal(order: &str, why: &str) -> OrderAnswer {
     let note = format!("the switchover to {:?} was refused: {why}", order.trim());

@@ -10,11 +10,11 @@ use crate::controller::{
     plan::input::view::{GroupView, majority},
 };
 
-/// On so many nodes any three or more Dukes can be placed without a majority on one.
+/// The number of nodes on which three or more Dukes can always be placed without a majority on one.
 const ROOM: usize = 3;
 
-/// Whether the Dukes run on enough nodes to bear the loss of any one, or did under the present spec: another one may allow
-/// fewer nodes.
+/// Whether the Dukes run on enough nodes to survive the loss of any one, or did so under the current spec. A changed spec may
+/// allow fewer nodes.
 #[must_use]
 pub(crate) fn has_room(now: &GroupView<'_>) -> bool {
     let nodes = by_node(now.observed.dukes.iter().map(|duke| &duke.facts));
@@ -26,16 +26,16 @@ pub(crate) fn has_room(now: &GroupView<'_>) -> bool {
 /// A majority of the Dukes on one node, while another one is free.
 #[derive(Debug)]
 pub(crate) struct Crowd<'a> {
-    /// Where they are.
+    /// The node with the majority.
     pub(crate) node: &'a str,
     /// The names of their pods.
     pub(crate) dukes: Vec<&'a str>,
-    /// A node without a Duke that is known to be of use: a data pod is ready on it.
+    /// A node without a Duke that is known to be usable, because a data pod is Ready on it.
     free: Option<&'a str>,
 }
 
 impl<'a> Crowd<'a> {
-    /// The one there is, if any.
+    /// Finds such a majority, if there is one.
     #[must_use]
     pub(crate) fn of(now: &GroupView<'a>) -> Option<Self> {
         let mut dukes = by_node(now.observed.dukes.iter().map(|duke| &duke.facts));
@@ -53,7 +53,7 @@ impl<'a> Crowd<'a> {
         })
     }
 
-    /// Why there is thought to be a better place, as a clause.
+    /// Why a better placement seems possible, as a clause.
     #[must_use]
     pub(crate) fn room(&self) -> String {
         match self.free {

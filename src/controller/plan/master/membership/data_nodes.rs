@@ -1,8 +1,8 @@
-//! Which data nodes the Dukes are told of. Pure.
+//! Decides which data servers are on the Dukes' list. Pure.
 //!
-//! Dukes without a master may wait for a node that has more data than the others, for as long as its address is on their list. They
-//! know nothing of pods and volumes. So while the group has no master, an address stays there until its volume is in a pod that runs,
-//! and a master whose data went with its pod is taken off.
+//! Dukes without a master may wait for a listed server that has more data than the others, and they know nothing about pods or
+//! volumes. While the group has no master, an address therefore stays listed until its volume is mounted by a running pod. A
+//! master whose data was deleted with its pod is removed, so that the Dukes do not wait for it.
 
 use std::{collections::BTreeSet, net::SocketAddr};
 
@@ -14,7 +14,7 @@ use crate::{
     },
 };
 
-/// The data nodes that may be promoted, followed or waited for.
+/// The servers that the Dukes may promote, replicate from or wait for.
 pub(super) fn of_record(now: &GroupView<'_>) -> BTreeSet<SocketAddr> {
     let has_master = now.master_answers() && !now.master_is_down();
     let awaited = listed(now).filter(|address| !has_master && stands_for_volume(now, *address));
@@ -23,24 +23,24 @@ pub(super) fn of_record(now: &GroupView<'_>) -> BTreeSet<SocketAddr> {
     serving.chain(awaited).chain(master(now)).collect()
 }
 
-/// All pods that are to stay and may serve, and those that are to leave as long as they may be needed.
+/// The pods that may serve. Those that are to be scaled away are included while they may still be needed.
 fn serving<'a>(now: &GroupView<'a>) -> impl Iterator<Item = &'a DataPod> + use<'a> {
     let (end, time) = (scale::of_record(now), now.observed.time);
     let pods = now.observed.data.iter();
     pods.filter(move |pod| pod.facts.may_serve(time) && pod.ordinal < end)
 }
 
-/// Whom the Dukes call master, unless its pod is gone and they have found no other.
+/// The Dukes' master, unless its pod is gone and they are not replacing it.
 fn master(now: &GroupView<'_>) -> Option<SocketAddr> {
     let address = now.agreed?.address;
     let is_gone = now.master_is_down() && now.master.is_none_or(|pod| pod.facts.is_over());
-    // An election needs the Dukes' disks, and is not disturbed with a new list.
+    // An election writes to the Dukes' disks, so do not delay it with a new list.
     let is_being_replaced = now.is_replacing_master() && listed(now).any(|it| it == address);
     (!is_gone || is_being_replaced).then_some(address)
 }
 
-/// Whether the volume that was at this address is still to come. The status has no address of a pod that was never in sync, so
-/// that may have had any of them.
+/// Whether the volume that was at this address may still return. The status has no address for a pod that was never in sync, so
+/// an unknown address may belong to any recorded volume.
 fn stands_for_volume(now: &GroupView<'_>, address: SocketAddr) -> bool {
     let mut recorded = now.observed.status.data_nodes.iter();
     match recorded
@@ -52,7 +52,7 @@ fn stands_for_volume(now: &GroupView<'_>, address: SocketAddr) -> bool {
     }
 }
 
-/// Whether a node has left its volume to a pod that does not run yet. That may be its own, whose node was started anew.
+/// Whether a recorded server's volume awaits a pod that is not running yet. That may be the same pod, after a restart of its node.
 fn is_volume_to_come(now: &GroupView<'_>, server: &DataNode) -> bool {
     let ordinal = now.desired.names.ordinal(&server.pod);
     let Some(ordinal) = ordinal.filter(|it| *it < scale::of_record(now)) else {

@@ -1,8 +1,8 @@
-//! Has a Duke made anew when one node holds a majority of them while another is free. Pure.
+//! Evicts a Duke when one node holds a majority of them while another node is free. Pure.
 //!
-//! Nodes that are drained one after the other leave the Dukes together on the last one. The scheduler spreads them
-//! whenever they are made, so the pod of one of them is deleted, in a group that lacks nothing. It may put the new one
-//! there again, because the drained node is still cordoned, or gone for good: the pauses between attempts double.
+//! Draining nodes one after another leaves the Dukes together on the last one. The scheduler spreads only new pods, so the
+//! operator evicts one Duke, provided that the group is healthy. The replacement may land on the same node, because the drained
+//! node is still cordoned or was removed, so the pause between attempts doubles.
 
 use std::time::Duration;
 
@@ -20,12 +20,12 @@ use crate::{
     kubernetes::backoff::doubled,
 };
 
-/// How long a node has to be crowded: the others may be about to get their Dukes.
+/// How long a node must hold a majority before the first eviction. The other nodes may be about to get their Dukes.
 const PATIENCE: Duration = Duration::from_mins(1);
 /// The longest pause from one attempt to the next.
 const PAUSE_MAX: Duration = Duration::from_hours(24);
 
-/// The next Duke to be made anew, if it is time for that and the operator `is_idle` otherwise.
+/// Evicts one Duke, if an attempt is due and the plan has no other step (`is_idle`).
 #[must_use]
 pub fn respread(
     now: &GroupView<'_>,
@@ -34,7 +34,7 @@ pub fn respread(
     is_idle: bool,
 ) -> Option<Step> {
     let Some(crowd) = Crowd::of(now) else {
-        // While a pod is replaced the node is not crowded: that is no sign that it helped.
+        // The majority also disappears while a pod is being replaced, which does not show that the eviction helped.
         let mut dukes = now.observed.dukes.iter();
         if dukes.all(|duke| duke.facts.may_serve(now.observed.time))
             && may_spare_one(now, deployment)
@@ -65,7 +65,7 @@ pub fn respread(
     ))
 }
 
-/// Whether nothing is lost by the absence of any one Duke for a moment.
+/// Whether the group can safely lose any one Duke for a moment.
 fn may_spare_one(now: &GroupView<'_>, deployment: Option<&Deployment>) -> bool {
     let agreeing = now
         .remembering()

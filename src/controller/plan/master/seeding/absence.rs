@@ -1,20 +1,19 @@
-//! Whether a data node that nobody can ask may still take writes somewhere. Pure.
+//! Decides whether an unreachable server may still be accepting writes. Pure.
 //!
-//! Before a group is given a master, a majority of its data nodes of record must answer, or all
-//! others be known dead; its last master must answer or be known dead in any case. A data node is
-//! known dead when somebody who must know says so:
+//! To prevent two masters, a bootstrap needs a majority of the recorded data pods to respond, or all the others to be known dead.
+//! The last master must respond or be known dead in any case. A server counts as dead only on evidence from its kubelet or Node:
 //!
-//! | what is seen | the node |
+//! | Observation | The server |
 //! |---|---|
-//! | its pod answers | answers, whatever its process did in between |
-//! | its kubelet says that its process does not run, or that its pod ended | is dead |
-//! | its pod is gone, and its kubelet had stopped the process before | is dead |
-//! | its pod is gone, and its successor of the same name runs on the same node | is dead: that kubelet knows of its removal |
-//! | its pod is gone, and another pod of the group has begun to run on its node since | is dead |
-//! | its pod is gone, its node is Ready, and its kubelet has spoken since the pod was missed | is dead |
-//! | its pod is gone, and the Node was removed or tainted `out-of-service` | is dead: somebody vouches for it |
-//! | its pod runs and does not answer | may live |
-//! | its pod is gone, and its node is silent or may not be looked at | may live: a forced deletion proves nothing |
+//! | its pod responds | responds, even if its process has restarted |
+//! | its kubelet reports that its process is not running, or that its pod has ended | is dead |
+//! | its pod is gone, and its kubelet had stopped the process | is dead |
+//! | its pod is gone, and the successor of the same name runs on the same node | is dead: that kubelet has seen the deletion |
+//! | its pod is gone, and another pod of the group has since started on its node | is dead |
+//! | its pod is gone, its node is Ready, and its kubelet has since renewed its Lease | is dead |
+//! | its pod is gone, and the Node was deleted or tainted `out-of-service` | is dead, as an administrator asserts |
+//! | its pod is running and does not respond | may be alive |
+//! | its pod is gone, and its node is not Ready or cannot be read | may be alive: a forced deletion proves nothing |
 
 use std::net::{IpAddr, SocketAddr};
 
@@ -28,14 +27,14 @@ use crate::{
     redis_client::node::{NodeReport, Role},
 };
 
-/// What is known of a data node of record.
+/// What is known about a recorded server.
 enum Liveness {
     Answers,
     Dead,
     MayLive(String),
 }
 
-/// Keeps in mind what kubelets had said when pods were missed.
+/// Records the state of a pod's node when the pod was first found missing, so that later activity of its kubelet can be detected.
 pub(super) fn note(now: &GroupView<'_>, state: &mut MasterState) {
     let missing: Vec<&DataNode> = missing(now).collect();
     state
@@ -55,7 +54,7 @@ pub(super) fn note(now: &GroupView<'_>, state: &mut MasterState) {
     }
 }
 
-/// The uids of the group's pods that run on a data node's node.
+/// The uids of the group's pods that run on a recorded server's node.
 fn running<'s>(now: &GroupView<'s>, server: &DataNode) -> impl Iterator<Item = &'s str> {
     let place = server.node.clone();
     let data = now.observed.data.iter().map(|pod| &pod.facts);
@@ -65,7 +64,7 @@ fn running<'s>(now: &GroupView<'s>, server: &DataNode) -> impl Iterator<Item = &
         .map(|facts| facts.uid.as_str())
 }
 
-/// Whether a kubelet has told of a pod that it started since a data node was missed there.
+/// Whether the kubelet has reported starting another pod since the server's pod went missing from its node.
 fn has_started_another(now: &GroupView<'_>, state: &MasterState, server: &DataNode) -> bool {
     state
         .missed
@@ -73,7 +72,7 @@ fn has_started_another(now: &GroupView<'_>, state: &MasterState, server: &DataNo
         .is_some_and(|missed| running(now, server).any(|uid| !missed.running.contains(uid)))
 }
 
-/// The nodes whose kubelets have to be asked, because pods vanished from them without a word.
+/// The nodes whose kubelets must be checked, because pods vanished from them without being reported as stopped.
 pub(super) fn silent_nodes(now: &GroupView<'_>) -> Vec<String> {
     let mut nodes: Vec<String> = missing(now)
         .filter(|server| !is_known_to_have_ended(now, server))
@@ -84,7 +83,7 @@ pub(super) fn silent_nodes(now: &GroupView<'_>) -> Vec<String> {
     nodes
 }
 
-/// Why nobody may be made master yet: somebody may be master out of our sight.
+/// Why no server may be promoted yet: an unreachable one may still be master.
 pub(super) fn doubt(now: &GroupView<'_>, state: &MasterState) -> Option<String> {
     let recorded = &now.observed.status.data_nodes;
     if recorded.is_empty() {
@@ -119,8 +118,8 @@ pub(super) fn doubt(now: &GroupView<'_>, state: &MasterState) -> Option<String> 
     })
 }
 
-/// Whether a replica takes its link for up although the kubelet of its master has seen that one end. It was cut off at that moment,
-/// and nobody is left at the address to tell it: it would believe so for a minute.
+/// Whether a replica reports its link as up although the kubelet saw its master end. A replica that was partitioned at that
+/// moment never saw the connection close, and reports it as up for another minute.
 pub(super) fn has_dead_link(now: &GroupView<'_>, report: &NodeReport) -> bool {
     let Role::Replica {
         host,
@@ -131,7 +130,7 @@ pub(super) fn has_dead_link(now: &GroupView<'_>, report: &NodeReport) -> bool {
         return false;
     };
     let has_ended = |uid: &String| now.observed.ended.contains(uid);
-    // What a kubelet said last may be old: a link that carries something is believed.
+    // The kubelet's last report may be outdated, so trust a link that still carries traffic.
     report.is_link_silent()
         && host.parse().is_ok_and(|ip: IpAddr| {
             let was_there = |server: &DataNode| {
@@ -149,7 +148,7 @@ pub(super) fn has_dead_link(now: &GroupView<'_>, report: &NodeReport) -> bool {
         })
 }
 
-/// A group with a past whose data nodes nobody wrote down: most of those that are wanted must answer.
+/// The rule for a group whose status lists no data pods: unless it is new, a majority of the desired pods must respond.
 fn unrecorded(now: &GroupView<'_>) -> Option<String> {
     let answering = now.observed.data.iter().filter(|pod| answers(pod)).count();
     let needed = majority(now.desired.data.into());

@@ -1,24 +1,24 @@
-//! Which data node becomes master of a group without one. Pure.
+//! Selects the server that a bootstrap promotes. Pure.
 //!
-//! The rows are tried in this order; the first that applies decides.
+//! The first row that applies decides.
 //!
-//! | what is seen | what is done |
+//! | Observation | Decision |
 //! |---|---|
-//! | a replica is in touch with a master that cannot be asked ([`absence::has_dead_link`] says when it errs) | wait: that master lives |
-//! | a data node of record may live out of sight ([`super::absence`]) | wait |
-//! | somebody is master already | it stays, unless another has newer data |
-//! | but the status knows of a later one ([`Candidate::is_deposed`]) | it stays only after the waits below, and if it has the most |
-//! | or writes are confirmed, and too few follow it for that | the same |
-//! | too few pods are left to be sure of confirmed writes ([`super::confirmed`]), but a log of all of them | its pod |
-//! | a replica was in sync until the master was lost, nobody has more | it; others of its kind that do not answer are given [`PATIENCE`] |
-//! | a pod that may hold data is loading it, or can still come | wait |
-//! | too few pods are left to be sure of confirmed writes | wait |
-//! | one node has more than each of the others ([`super::evidence`]) | it |
-//! | nobody has anything | the last master's pod, or the first |
-//! | nodes cannot be compared | a human chooses |
+//! | a replica is connected to an unreachable master (but see [`absence::has_dead_link`]) | wait: that master is alive |
+//! | an unreachable recorded server may be alive ([`super::absence`]) | wait |
+//! | a server is master already | keep it, unless another has newer data |
+//! | but the status records a later master ([`Candidate::is_deposed`]) | keep it only after the waits below, if it has the most data |
+//! | or writes are confirmed, and it has too few replicas for that | likewise |
+//! | too few pods remain to cover confirmed writes ([`super::confirmed`]), but one AOF has them all | promote that pod |
+//! | a replica was in sync until the master was lost, and none has more | promote it, after [`PATIENCE`] if another is silent |
+//! | a pod that may hold data is loading it, or may still start | wait |
+//! | too few pods remain to cover confirmed writes | wait |
+//! | one server has at least as much data as each other ([`super::evidence`]) | promote it |
+//! | all servers are empty | promote the last master's pod, or else the first |
+//! | the servers cannot be compared | a user chooses |
 //!
-//! What was waited for longer than [`PATIENCE`] is put before a human, too, with the choices: the
-//! group goes on by itself as soon as what it waits for is there.
+//! After a wait of at least [`PATIENCE`], the status also offers the choices to a user. The group still recovers by itself if the
+//! awaited pod returns.
 
 use std::{cmp::Reverse, net::IpAddr, time::Duration};
 
@@ -40,8 +40,7 @@ use crate::{
 mod diverged;
 mod serving;
 
-/// How long something that may come by itself is waited for before a human is asked, or before a
-/// replica that was in sync is taken although another one does not answer.
+/// How long to wait before asking a user, or before promoting an in-sync replica although another one does not respond.
 pub const PATIENCE: Duration = Duration::from_secs(12);
 
 /// How long pods may take to start before a user is asked to choose without them. Attaching a volume
@@ -51,30 +50,30 @@ const START_LIMIT: Duration = Duration::from_mins(5);
 /// How long containers may keep restarting before a user is asked. It covers two of the kubelet's longest back-offs.
 const RESTART_LIMIT: Duration = Duration::from_mins(11);
 
-/// Who becomes master.
+/// The result of the selection.
 #[derive(Debug)]
 pub(super) enum Choice<'a> {
-    /// This one.
+    /// Promote this pod.
     Take {
         pod: &'a DataPod,
         why: String,
-        /// What is lost by it, if the group may have had more.
+        /// The data that is lost with this choice, if the group may have had more.
         lost: Option<String>,
     },
-    /// Nobody yet; a sentence.
+    /// Wait; the message explains why.
     Wait(String),
-    /// Nobody, before a human has chosen; a sentence with the choices.
+    /// A user has to choose; the message lists the choices.
     Undecided(String),
 }
 
 /// A pod that may hold data and cannot be compared yet.
 struct Pending {
     why: String,
-    /// It is on its way, and says so.
+    /// Whether its server reports that it is loading its data.
     is_loading: bool,
 }
 
-/// Chooses.
+/// Applies the rules in the module's table.
 pub(super) fn choose<'a>(now: &GroupView<'a>, state: &MasterState) -> Choice<'a> {
     let candidates = candidates(now);
     let wait = |why: String| wait(now, state, &candidates, why);
@@ -92,7 +91,7 @@ pub(super) fn choose<'a>(now: &GroupView<'a>, state: &MasterState) -> Choice<'a>
     if doubt.is_some()
         && let Some(log) = confirmed::complete_log(now, &candidates)
     {
-        // Nothing is lost with whoever the status has for the last master: it may not have heard of this one.
+        // Report no loss against the recorded last master: the status may have missed this pod's promotion.
         return Choice::Take {
             pod: log.pod,
             why: "its AOF contains all confirmed writes".to_owned(),
@@ -102,7 +101,7 @@ pub(super) fn choose<'a>(now: &GroupView<'a>, state: &MasterState) -> Choice<'a>
     if let Ok(Some(best)) = best
         && best.provenance == Provenance::InTouch
         && doubt.is_none()
-        // Who missed the master's end has missed its last writes, too.
+        // A replica that missed the master's end has also missed its last writes.
         && !absence::has_dead_link(now, best.report)
     {
         let has_lasted = lasted(state.leaderless_since, now.observed.at);
@@ -121,8 +120,8 @@ pub(super) fn choose<'a>(now: &GroupView<'a>, state: &MasterState) -> Choice<'a>
     }
 }
 
-/// Whether too few servers have run on to be sure of confirmed writes, and disks make up for it: those of pods that were stopped in
-/// good order, or the last master's with a log of all of them.
+/// Whether too few servers kept running to cover the confirmed writes, but disks make up for that: those of cleanly stopped pods,
+/// or the last master's complete AOF.
 pub(super) fn rests_on_disks(now: &GroupView<'_>) -> bool {
     let candidates = candidates(now);
     let best = best(now, &candidates).unwrap_or_default();
@@ -132,7 +131,7 @@ pub(super) fn rests_on_disks(now: &GroupView<'_>) -> bool {
     best.is_some_and(Candidate::has_data) && !confirmed::are_enough_in_touch(now, &candidates)
 }
 
-/// Why nobody is chosen, with the choices that a human has.
+/// Appends a user's choices to the reason why no server is selected.
 pub(super) fn offer(now: &GroupView<'_>, why: &str) -> String {
     with_choices(why, &candidates(now))
 }
@@ -255,8 +254,7 @@ fn with_choices(why: &str, candidates: &[Candidate<'_>]) -> String {
     )
 }
 
-/// A master that lives, because a replica is in touch with it or copies from it, and that does not
-/// answer us.
+/// Describes a master that the operator cannot reach, but that must be alive because a replica is connected to it or syncing from it.
 fn living_master(now: &GroupView<'_>) -> Option<String> {
     now.observed.data.iter().find_map(|pod| {
         let report = pod.answer.given()?;
@@ -284,7 +282,7 @@ fn living_master(now: &GroupView<'_>) -> Option<String> {
     })
 }
 
-/// The one that has at least as much as each of the others; nobody if nobody answers.
+/// The candidate with at least as much data as each of the others. `None` without candidates, and an error if they cannot be compared.
 fn best<'c, 'a>(
     now: &GroupView<'_>,
     candidates: &'c [Candidate<'a>],
@@ -306,7 +304,7 @@ fn best<'c, 'a>(
     Ok(best)
 }
 
-/// A pod that was in sync as well, lives, and does not answer: it may have received more.
+/// A running pod that was also in sync and does not respond. It may have received more writes.
 fn silent_equal<'s>(now: &GroupView<'s>) -> Option<&'s str> {
     let was_in_sync = |pod: &&DataPod| {
         let recorded = &now.observed.status.data_nodes;
@@ -326,7 +324,7 @@ fn silent_equal<'s>(now: &GroupView<'s>) -> Option<&'s str> {
         .map(|pod| pod.facts.name.as_str())
 }
 
-/// Pods that may hold data, cannot be compared yet, and can still come.
+/// The pods that may hold data and cannot be compared yet, but may still become available.
 fn pending(now: &GroupView<'_>) -> Vec<Pending> {
     let mut pending: Vec<Pending> = now
         .observed
@@ -336,7 +334,7 @@ fn pending(now: &GroupView<'_>) -> Vec<Pending> {
         .filter(|pod| !retained::is_passed_over(now, pod.ordinal))
         .filter_map(|pod| pending_pod(now, pod))
         .collect();
-    // One that has ended is replaced, however long it is still listed.
+    // A pod that has ended will be replaced, so treat it as missing.
     let pods = || now.observed.data.iter().filter(|pod| !pod.facts.is_over());
     let exists = |ordinal: u16| pods().any(|pod| pod.ordinal == ordinal);
     let unborn = now
@@ -395,8 +393,7 @@ fn may_hold_data(now: &GroupView<'_>, pod: &DataPod) -> bool {
     recorded.any(|server| server.uid == pod.facts.uid) || (ran && is_unrecorded(now))
 }
 
-/// Whether a pod's volume may hold data of the group: it is of record, or older than the Pipeline, or
-/// was put there by somebody.
+/// Whether a pod's volume may hold the group's data: it is recorded in the status, older than the Pipeline, or provided by a user.
 fn claim_may_hold_data(now: &GroupView<'_>, ordinal: u16) -> bool {
     let Some(claim) = now.observed.claims.get(&ordinal) else {
         return false;
@@ -409,7 +406,7 @@ fn claim_may_hold_data(now: &GroupView<'_>, ordinal: u16) -> bool {
     is_retained || is_of_record || is_unrecorded(now)
 }
 
-/// A group with a past of which nobody wrote down who has its data.
+/// Whether the group has existed before, but its status does not record which pods hold the data.
 fn is_unrecorded(now: &GroupView<'_>) -> bool {
     now.observed.status.data_nodes.is_empty() && !now.is_fresh()
 }

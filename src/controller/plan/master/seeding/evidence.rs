@@ -1,22 +1,25 @@
-//! What each data node has to offer a group without a master, and which of two has more. Pure.
+//! Compares the data of two servers, so that a bootstrap promotes the one with the most. Pure.
 //!
-//! | of two nodes | more has |
+//! A *stream* is the sequence of writes under one replication ID. The evidence comes from the servers' reports, the status, and
+//! the lineage files that the agents keep with the data. The first row that applies decides.
+//!
+//! | Two servers | Which has more |
 //! |---|---|
-//! | both name the same stream of writes | the one with the greater offset |
-//! | one's stream goes on from the other's | the one that goes on: it was promoted over the other |
-//! | both name streams of the group's record | the one whose stream is newer |
-//! | by the offsets in the notes beside their data one has every write of the other, and more | that one |
-//! | one was in sync with the master until that was lost | that one, unless the other names the same stream |
-//! | one names the group's newest stream, the other an unknown one | the first, unless the other is the last master itself |
-//! | one is the last master's own storage, read back; the other's stream is unknown or older | the last master |
 //! | one is empty | the other |
-//! | by these notes one's stream goes on from the other's, or one is the log of their stream's master | that one |
-//! | by these offsets both have the same writes, although their streams went apart or the notes contradict the record | neither |
-//! | neither, or the notes speak against the record of who was master or in sync | they cannot be compared |
+//! | both have the same stream | the one with the higher offset |
+//! | one's stream continues the other's | the one that continues, because it was promoted later |
+//! | the status records both streams | the one with the newer stream |
+//! | by the lineage offsets, one has every write of the other, and more | that one |
+//! | the lineage files contradict the next three rows | they are equal if the offsets prove it, and otherwise not comparable |
+//! | one was in sync until the master was lost | that one |
+//! | one has reloaded the last master's storage, and the other's stream is unknown or older | the last master |
+//! | one has the newest recorded stream, and the other an unknown one | the first, unless only the other was last seen in sync |
+//! | by the lineage files, one's stream continues the other's, or one has the AOF of their stream's master | that one |
+//! | by the lineage offsets, both have the same writes, although their streams diverged | they are equal |
+//! | none of these | they are not comparable |
 //!
-//! A server that reads an RDB file back names the stream that it was written under, and how far it
-//! went. One that reads an append-only file back begins a new stream: of such only the last
-//! master's is known to be the newest.
+//! A server that loads an RDB file reports the stream and offset at which it was written. A server that loads an AOF starts a new
+//! stream, so among those only the last master is known to be newest.
 
 use std::cmp::Ordering;
 
@@ -27,35 +30,35 @@ use crate::{
     redis_client::node::{NodeReport, Role},
 };
 
-/// What a node's data is, apart from its stream and offset.
+/// Where a server's data comes from, apart from its stream and offset.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Provenance {
-    /// Neither a key nor a place in any history of the group.
+    /// It has no keys, and no position in any recorded stream.
     Empty,
-    /// What it read from its disk, or kept while it was out of touch with the master.
+    /// It loaded the data from disk, or kept it while disconnected from the master.
     Kept,
-    /// The last master's own storage, with data in it, read back by a new process.
+    /// A new process loaded the data from the last master's own storage.
     LastMaster,
-    /// Everything the lost master had sent: it followed it, in sync, until its end.
+    /// It was in sync with the master until that was lost.
     InTouch,
-    /// It takes writes.
+    /// It is a master.
     Master,
 }
 
-/// A data node that answered and has all of the data that it will have.
+/// A server that responded, and is neither loading nor syncing.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Candidate<'a> {
     pub(super) pod: &'a DataPod,
     pub(super) report: &'a NodeReport,
     pub(super) provenance: Provenance,
-    /// Its place in the group's history: 0 is the newest stream on record, less goes on from it.
+    /// The age of its stream: 0 is the newest recorded one, higher is older, and a negative value continues the newest.
     place: Option<i64>,
-    /// Whether its storage had everything when that and the master were seen last.
+    /// Whether its storage was in sync when it and the master were last observed.
     was_whole: bool,
 }
 
 impl<'a> Candidate<'a> {
-    /// Reads a node's evidence; nothing for one whose data is not complete, or on its way out.
+    /// Collects a server's evidence. `None` if its data is incomplete, or it is a replica that is being removed.
     pub(super) fn of(now: &GroupView<'a>, pod: &'a DataPod) -> Option<Self> {
         let report = pod.answer.given().filter(|report| !report.loading)?;
         let is_master = report.role == Role::Master;
@@ -78,16 +81,17 @@ impl<'a> Candidate<'a> {
         self.provenance != Provenance::Empty
     }
 
-    /// Whether it read an append-only file back: of such data nobody can tell from the server how new it is.
+    /// Whether it loaded an AOF, so that the server cannot report how recent its data is.
     pub(super) fn is_log(&self) -> bool {
         let was_read = matches!(self.provenance, Provenance::Kept | Provenance::LastMaster);
         was_read && self.report.keys > 0 && self.place.is_none()
     }
 
-    /// Whether the status knows of a later master than this one, which says that it is master.
+    /// Whether the status records a later master than this server, which reports being master.
     ///
-    /// Who is promoted begins a stream, so one of a failover that the status has not heard of goes on from the newest on record,
-    /// or names none of them. Nor does a master that was without replicas for long: that one was seen to be left behind.
+    /// A promotion starts a new stream. The master from a failover that the status missed therefore continues the newest recorded
+    /// stream, or has an unknown one. A master that had no replicas for a long time also has an unknown stream, but the status
+    /// then shows its process as out of sync.
     pub(super) fn is_deposed(&self, now: &GroupView<'_>) -> bool {
         let (status, facts) = (&now.observed.status, &self.pod.facts);
         let Some(last) = status
@@ -109,23 +113,23 @@ impl<'a> Candidate<'a> {
         )
     }
 
-    /// Whether its server is the very process that a node of record had.
+    /// Whether its server is the same process as the recorded one.
     pub(super) fn is_process_of(&self, server: &DataNode) -> bool {
         server.uid == self.pod.facts.uid && server.run_id.as_ref() == Some(&self.report.run_id)
     }
 
-    /// Which of two has more, if that can be said.
+    /// Compares the data of two candidates. `None` if the evidence is insufficient.
     pub(super) fn compare(&self, other: &Self) -> Option<Ordering> {
         self.compare_streams(other).or_else(|| {
             let (ours, theirs) = (self.origin(), other.origin());
             let written = ours.compare_writes(&theirs);
-            // Whoever either of them was: nothing is lost with one that has every write of the other.
+            // Whatever their roles were, nothing is lost by choosing one that has every write of the other.
             if written.is_some_and(Ordering::is_ne) {
                 return written;
             }
             let (ranked, noted) = (self.compare_provenance(other), ours.compare(&theirs));
-            // The status may be older than the data, as after a restored backup, and a note may tell of a promotion that nobody
-            // heard of. That matters unless the offsets prove that both have the same writes.
+            // The status may be older than the data, as after a restored backup, and a lineage file may show a promotion that was
+            // never recorded. Such a contradiction matters unless the offsets prove that both have the same writes.
             if ranked.is_some() && noted == ranked.map(Ordering::reverse) && !ours.is_of(&theirs) {
                 return written;
             }
@@ -133,7 +137,8 @@ impl<'a> Candidate<'a> {
         })
     }
 
-    /// Whether it has at least as much as another one. Where that one's note lacks offsets, a third of its stream may have them.
+    /// Whether it has at least as much data as `other`. If the lineage of `other` lacks offsets, a third candidate with the same
+    /// stream may supply them.
     pub(super) fn covers(&self, other: &Self, all: &[Self]) -> bool {
         let has_as_much = |one: &Self| one.compare(other).is_some_and(Ordering::is_ge);
         let stands_in = |third: &Self| third.origin().is_of(&other.origin()) && has_as_much(third);
@@ -142,19 +147,19 @@ impl<'a> Candidate<'a> {
         has_as_much(self) || all.iter().any(|third| stands_in(third) && is_behind(third))
     }
 
-    /// Whether its stream is a later one than the other's, by the notes beside their data, and may have a write of its own.
+    /// Whether the lineage files show that its stream is later than that of `other`, and may contain writes of its own.
     pub(super) fn goes_on_from(&self, other: &Self) -> bool {
         let (ours, theirs) = (self.origin(), other.origin());
         let is_later = !ours.is_of(&theirs) && ours.compare(&theirs) == Some(Ordering::Greater);
         is_later && ours.compare_writes(&theirs).is_none_or(Ordering::is_gt)
     }
 
-    /// Whether both have their data from one stream, by what they say or by the notes beside it.
+    /// Whether both have data from the same stream, according to their reports or lineage files.
     pub(super) fn is_of(&self, other: &Self) -> bool {
         self.origin().is_of(&other.origin())
     }
 
-    /// Whether another one has more of the stream from which this one's goes on than this one took from there.
+    /// Whether its stream branched off from that of `other` at an offset that `other` has passed.
     pub(super) fn has_left_behind(&self, other: &Self) -> bool {
         let ours = &self.report.history;
         ours.succeeds(&other.report.history) && other.report.offset > ours.left
@@ -164,7 +169,7 @@ impl<'a> Candidate<'a> {
         Origin::of(self.pod, self.report)
     }
 
-    /// The same by what servers say of their streams, and by those that the Pipeline's status has.
+    /// Compares by the streams that the servers report and the status records.
     fn compare_streams(&self, other: &Self) -> Option<Ordering> {
         let (ours, theirs) = (&self.report.history, &other.report.history);
         match (self.has_data(), other.has_data()) {
@@ -184,7 +189,7 @@ impl<'a> Candidate<'a> {
         (ours != theirs).then(|| theirs.cmp(&ours))
     }
 
-    /// The same by who they were when the status was written, if that does not have the streams of both.
+    /// Compares by the roles in the status, if that does not record both streams.
     fn compare_provenance(&self, other: &Self) -> Option<Ordering> {
         match (self.place, other.place) {
             (Some(_), Some(_)) => None,
@@ -194,19 +199,19 @@ impl<'a> Candidate<'a> {
         }
     }
 
-    /// Whether this one's provenance is enough where streams and offsets say nothing.
+    /// Whether its provenance ranks higher, for when streams and offsets are inconclusive.
     fn outranks(&self, other: &Self) -> bool {
         let is_newest = self.place.is_some_and(|place| place <= 0);
         match (self.provenance, other.provenance) {
             (Provenance::InTouch, Provenance::Kept | Provenance::LastMaster) => true,
             (Provenance::LastMaster, Provenance::Kept) => other.place.is_none_or(|place| place > 0),
-            // Who was in sync to the end and read its log anew names no history, and may have more all the same.
+            // A server that was in sync until the end and reloaded its AOF has an unknown stream, but may still have more.
             (_, Provenance::Kept) => is_newest && (self.was_whole || !other.was_whole),
             (_, _) => false,
         }
     }
 
-    /// The one line about it for whoever has to choose.
+    /// A one-line description for the user who has to choose.
     pub(super) fn describe(&self) -> String {
         let NodeReport {
             keys,
@@ -243,7 +248,7 @@ fn rounded(number: u64) -> u64 {
     number / unit * unit
 }
 
-/// Whether a node is in the middle of copying a master's data.
+/// Whether a server is in the middle of a full sync.
 pub(super) fn is_syncing(report: &NodeReport) -> bool {
     match report.role {
         Role::Master => false,
@@ -277,13 +282,12 @@ fn provenance(
     Provenance::Kept
 }
 
-/// Whether its process has followed a real master with its link up, and was not started anew since.
+/// Whether this process has been connected to a real master, and still has its position.
 fn follows_somebody(report: &NodeReport) -> bool {
     !report.is_blank() && report.was_in_touch && report.has_place()
 }
 
-/// Whether it was in sync when it and the master were seen last. Of a group without a record a
-/// process that was in touch with its master is believed.
+/// Whether a pod was in sync when it and the master were last observed. If the status records no pods, that is assumed.
 fn was_in_sync(now: &GroupView<'_>, pod: &DataPod) -> bool {
     let recorded = &now.observed.status.data_nodes;
     recorded.is_empty()
@@ -292,7 +296,7 @@ fn was_in_sync(now: &GroupView<'_>, pod: &DataPod) -> bool {
             .any(|server| server.uid == pod.facts.uid && server.in_sync)
 }
 
-/// Whether a pod has the storage of one that was in sync when it and the master were seen last.
+/// Whether a pod has the storage of a server that was in sync when it and the master were last observed.
 fn was_whole(now: &GroupView<'_>, pod: &DataPod) -> bool {
     let mut recorded = now.observed.status.data_nodes.iter();
     recorded.any(|server| server.in_sync && has_storage_of(now, pod, server))
@@ -318,19 +322,19 @@ pub(super) fn is_last_masters_storage(now: &GroupView<'_>, pod: &DataPod) -> boo
         .iter()
         .find(|server| server.pod == last.pod)
     else {
-        // Nobody wrote down which pod it was: a pod of its name with data must be it.
+        // The status does not record that pod's uid, so assume that the pod with its name has its storage.
         return true;
     };
     has_storage_of(now, pod, known)
 }
 
-/// Whether a pod has the storage of a node of record: it is the same pod, or has its claim.
+/// Whether a pod has the storage of a recorded server: it is the same pod, or has its PVC.
 pub(super) fn has_storage_of(now: &GroupView<'_>, pod: &DataPod, server: &DataNode) -> bool {
     let is_same = server.uid == pod.facts.uid || has_claim_of(now, pod, server);
     server.pod == pod.facts.name && is_same
 }
 
-/// Whether a pod has the claim of a node of record.
+/// Whether a pod has the PVC of a recorded server.
 pub(super) fn has_claim_of(now: &GroupView<'_>, pod: &DataPod, server: &DataNode) -> bool {
     let claim = now.observed.claims.get(&pod.ordinal);
     server
@@ -339,9 +343,8 @@ pub(super) fn has_claim_of(now: &GroupView<'_>, pod: &DataPod, server: &DataNode
         .is_some_and(|uid| claim.is_some_and(|claim| claim.uid == *uid))
 }
 
-/// Where a node's stream stands in the group's history: twice the number of newer streams on record;
-/// one less for a stream that goes on from one on record. A replica that has thrown its offset away
-/// to copy a master, and never got to the end, has no place: nobody knows what it holds.
+/// The age of a server's stream: twice the number of newer recorded streams, minus one if it only continues a recorded stream. A
+/// replica that discarded its offset for a full sync and never finished has none, because its content is unknown.
 fn place(now: &GroupView<'_>, report: &NodeReport) -> Option<i64> {
     if report.role != Role::Master && !report.has_place() {
         return None;

@@ -1,7 +1,7 @@
-//! Where data that was read from a disk comes from, by the notes beside it. Pure.
+//! Compares data that was loaded from disk, using the lineage files that the agents keep with it. Pure.
 //!
-//! This decides where nothing else does: in a group that is made anew over volumes, whose Pipeline has no record of them. Where
-//! that record contradicts the notes, a user has to decide, unless the offsets prove that one copy has every write of the other.
+//! This decides when no other evidence does, as in a group that is recreated over existing volumes and so has no status. If the
+//! status contradicts the files, a user has to decide, unless the offsets prove that one copy has every write of the other.
 
 use std::{cmp::Ordering, collections::BTreeMap};
 
@@ -10,22 +10,22 @@ use crate::{
     redis_client::node::NodeReport,
 };
 
-/// The stream of writes that a node's data is from, among those that were noted.
+/// The replication stream that a server's data comes from, and its predecessors.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(super) struct Origin {
-    /// Its stream; nothing if nobody noted it.
+    /// Its replication ID, if known.
     stream: Option<String>,
-    /// Whether it has all that was written there: the log of its master.
+    /// Whether the data is the AOF of that stream's master, and so has all of its writes.
     is_masters_log: bool,
-    /// Streams of the group in their order, the newest first.
+    /// The replication IDs in the lineage file, newest first.
     noted: Vec<String>,
-    /// Up to which offset it has its stream and those before; nothing unless it is known where it ends.
+    /// The offset that the data reaches in its own and earlier streams. Empty unless its end is known.
     reached: BTreeMap<String, u64>,
 }
 
 impl Origin {
-    /// Reads a node's note. A log names no stream, and is as new as the note says if it was kept until then; a snapshot names
-    /// its own, which was not noted if the server was stopped at once.
+    /// Combines a server's report with its lineage file. An AOF has no replication ID, and is as recent as the file shows if it
+    /// was kept until then. An RDB file has its own ID, which the lineage file may lack if the server stopped right away.
     pub(super) fn of(pod: &DataPod, report: &NodeReport) -> Self {
         let Lineage {
             was_master,
@@ -44,7 +44,7 @@ impl Origin {
             };
         }
         let own = &report.history.id;
-        // A snapshot may be older than the note, or than the copy that replaced its data.
+        // A snapshot may be older than the lineage file, or than the sync that replaced its data.
         let is_continued = reached.contains_key(own);
         let older = || noted.iter().skip_while(|stream| *stream != own);
         reached.retain(|stream, offset| {
@@ -72,7 +72,7 @@ impl Origin {
         self.stream.is_some() && self.stream == other.stream
     }
 
-    /// Which of two has more, if the notes say so.
+    /// Compares two origins by the order of their streams, if the lineage files show it.
     pub(super) fn compare(&self, other: &Self) -> Option<Ordering> {
         match (self.succeeds(other), other.succeeds(self)) {
             (true, false) => Some(Ordering::Greater),
@@ -81,8 +81,8 @@ impl Origin {
         }
     }
 
-    /// Which of two has every write that the other has, by offsets alone: also where their streams went apart, as long as
-    /// nothing was written to one of these.
+    /// Compares by offsets alone which has every write of the other. This also works for diverged streams, if one of them has no
+    /// writes of its own.
     pub(super) fn compare_writes(&self, other: &Self) -> Option<Ordering> {
         match (self.holds_all_of(other), other.holds_all_of(self)) {
             (true, true) => Some(Ordering::Equal),
@@ -92,14 +92,14 @@ impl Origin {
         }
     }
 
-    /// Whether this data has some stream up to where the other ends in it.
+    /// Whether this data reaches, in some stream, the offset at which `other` ends.
     fn holds_all_of(&self, other: &Self) -> bool {
         let end = other.stream.as_ref().and_then(|own| other.reached.get(own));
         let mut theirs = other.reached.iter();
         theirs.any(|(stream, offset)| Some(offset) == end && self.reached.get(stream) >= end)
     }
 
-    /// Whether this data goes on from the other.
+    /// Whether this data continues that of `other`.
     fn succeeds(&self, other: &Self) -> bool {
         let (Some(ours), Some(theirs)) = (&self.stream, &other.stream) else {
             return false;

@@ -1,9 +1,8 @@
-//! What the status keeps for the day on which nobody remembers the group: its data nodes, the names
-//! of its histories, and whether it had data. Pure.
+//! Records in the status what a later bootstrap needs if the Dukes lose their state: the data pods, the replication IDs, and
+//! whether the group had data. Pure.
 //!
-//! Written only while the Dukes agree on a master and its server says that it is one, so that the
-//! last record is of the last moment at which all was known. Nothing in it changes while nothing
-//! happens: no offsets, no times.
+//! The record is updated only while the Dukes agree on a master that confirms its role, so it describes the last moment at which
+//! the whole state was known. It contains no offsets or times, so an idle group causes no status writes.
 
 use crate::{
     api::{DataNode, Durability, PipelineStatus},
@@ -19,10 +18,10 @@ use crate::{
     redis_client::{history::History, node::NodeReport},
 };
 
-/// How many histories are kept: older data than that is of no known age.
+/// How many replication IDs are kept. Data from an older stream has an unknown age.
 const HISTORIES: usize = 8;
 
-/// Keeps in mind how far those who stay have to get before those who have left count no more.
+/// Records the offset that the remaining pods must reach before removed pods stop counting as witnesses.
 pub(super) fn note_departure(now: &GroupView<'_>, state: &mut MasterState) {
     let recorded = now.observed.status.data_nodes.iter();
     let gone = recorded
@@ -53,7 +52,7 @@ fn has_left(now: &GroupView<'_>, server: &DataNode) -> bool {
     !is_there && ordinal.is_none_or(|ordinal| ordinal >= now.holders_end())
 }
 
-/// Whether one who stays has yet to get what those who have left may have confirmed: a link that is up may lag by seconds.
+/// Whether a remaining replica still lacks writes that removed pods may have confirmed. A link that is up can lag by seconds.
 fn is_anybody_behind(now: &GroupView<'_>, departure: &Departure) -> bool {
     let has_it =
         |it: &NodeReport| it.history.id == departure.history && it.offset >= departure.offset;
@@ -74,7 +73,7 @@ pub(in crate::controller::plan) fn keep(
         return;
     };
     note_durability(status, now, master);
-    // Who does not answer was seen last some other time, and is of record as it was then.
+    // A pod that does not respond keeps its previous entry.
     for pod in now
         .observed
         .data
@@ -92,7 +91,7 @@ pub(in crate::controller::plan) fn keep(
     if let Some(report) = master.answer.given() {
         note_silent(status, now, report);
     }
-    // Who has left counts until all who stay have what it had: clients may have been told that it has their writes.
+    // A removed pod counts until all remaining pods have its data, because it may have confirmed writes to clients.
     let departure = state.master.departure.as_ref();
     let is_missed =
         those_who_stay_hold(now).is_err() || departure.is_some_and(|it| is_anybody_behind(now, it));
@@ -121,7 +120,7 @@ fn keep_run_id(status: &mut PipelineStatus, now: &GroupView<'_>, pod: &DataPod) 
     }
 }
 
-/// Who does not answer, and does not follow the master either, lacks what that writes from now on.
+/// Marks pods as out of sync if they neither respond nor replicate from the master, because they miss its new writes.
 fn note_silent(status: &mut PipelineStatus, now: &GroupView<'_>, master: &NodeReport) {
     let silent = now
         .observed
@@ -142,7 +141,7 @@ fn note_silent(status: &mut PipelineStatus, now: &GroupView<'_>, master: &NodeRe
     }
 }
 
-/// A pod is of record once it has been in sync, and until another of its name has.
+/// Records a pod once it has been in sync. The entry stays until a successor of the same name has been in sync.
 fn note_server(status: &mut PipelineStatus, now: &GroupView<'_>, pod: &DataPod, in_sync: bool) {
     let known = status
         .data_nodes
@@ -150,7 +149,7 @@ fn note_server(status: &mut PipelineStatus, now: &GroupView<'_>, pod: &DataPod, 
         .find(|server| server.pod == pod.facts.name);
     match known {
         Some(known) if known.uid == pod.facts.uid || in_sync => {
-            // Where a server listens is known only while it is there; then it does not change.
+            // A pod without an address or node keeps the recorded ones.
             if let Some(server) = server(now, pod, in_sync) {
                 *known = server;
             } else {
@@ -167,7 +166,8 @@ fn note_server(status: &mut PipelineStatus, now: &GroupView<'_>, pod: &DataPod, 
     }
 }
 
-/// What the master's log is worth, whatever the spec says when it is needed.
+/// Records the durability class and the master's `appendfsync`. A bootstrap needs the values under which the AOF was written,
+/// even if the spec has changed since.
 fn note_durability(status: &mut PipelineStatus, now: &GroupView<'_>, master: &DataPod) {
     let durability = now.durability();
     let said = master
@@ -179,7 +179,7 @@ fn note_durability(status: &mut PipelineStatus, now: &GroupView<'_>, master: &Da
     status.durability = Some(durability);
 }
 
-/// A link is up a moment before the replica has caught up. The Dukes see when it has.
+/// Records that a replica has caught up, as the Dukes report. Its link is up slightly earlier.
 fn note_caught_up(status: &mut PipelineStatus, now: &GroupView<'_>, pod: &DataPod) {
     let mut recorded = status.data_nodes.iter_mut();
     let Some(server) =
@@ -193,13 +193,13 @@ fn note_caught_up(status: &mut PipelineStatus, now: &GroupView<'_>, pod: &DataPo
     }
 }
 
-/// Whether the record has yet to say that a node's process has caught up, which it is about to.
+/// Whether a server is in sync, but its current process is not yet recorded as caught up.
 pub(in crate::controller::plan) fn is_awaited(now: &GroupView<'_>, server: &DataNode) -> bool {
     let is_other = server.run_id.is_some() && server.caught_up != server.run_id;
     now.desired.master.durability.is_confirmed() && server.in_sync && is_other
 }
 
-/// A pod as the record holds it; nothing for one that has no address or node yet.
+/// A pod's entry for the status. `None` if it has no address or node yet.
 pub(super) fn server(now: &GroupView<'_>, pod: &DataPod, in_sync: bool) -> Option<DataNode> {
     let claim = now
         .observed
@@ -220,7 +220,7 @@ pub(super) fn server(now: &GroupView<'_>, pod: &DataPod, in_sync: bool) -> Optio
     })
 }
 
-/// The newest history comes first. One that was missed in between is put where it belongs.
+/// Puts the current replication ID first, followed by its predecessor if that was missed.
 fn note_history(histories: &mut Vec<String>, present: &History) {
     if present.id.is_empty() || histories.first() == Some(&present.id) {
         return;

@@ -1,4 +1,4 @@
-//! Which replicas are no candidates because they have failed to apply commands. Pure.
+//! Excludes replicas from a bootstrap if they have failed to apply replicated commands. Pure.
 
 use crate::controller::plan::{
     master::seeding::evidence::{Candidate, Provenance},

@@ -1,4 +1,6 @@
-//! Whether a server that is master already stays that when its group is seeded. Pure.
+//! Decides whether a server that is already master keeps that role in a bootstrap. Pure.
+//!
+//! Keeping it avoids an interruption, but is safe only if no other server may have newer or confirmed writes that it lacks.
 
 use std::cmp::Ordering;
 
@@ -19,7 +21,7 @@ use crate::{
     redis_client::node::{NodeReport, Role},
 };
 
-/// Of those that are master already the one that stays.
+/// Selects the master to keep among the current masters, or else waits or asks a user.
 pub(super) fn choose<'a>(
     now: &GroupView<'a>,
     state: &MasterState,
@@ -88,7 +90,8 @@ pub(super) fn choose<'a>(
     }
 }
 
-/// What keeps a master from staying beside which a majority may have confirmed writes, in a reign that the status has not heard of.
+/// Why a master with too few replicas cannot be kept yet. The other servers may have confirmed writes under a master that the
+/// status does not record.
 fn outnumbered<'a>(
     now: &GroupView<'a>,
     state: &MasterState,
@@ -98,9 +101,9 @@ fn outnumbered<'a>(
     wait_for_more(now, state, candidates, None).or_else(|| {
         let recorded = &now.observed.status.histories;
         let is_recorded = recorded.contains(&chosen.report.history.id);
-        // It may have got its role by an order that came late, while the group went on without it.
+        // A delayed command may have promoted it while the group continued without it.
         let is_stray = |other| !is_recorded && chosen.has_left_behind(other);
-        // An interrupted seeding has made it master of a stream that nothing can be compared with.
+        // An interrupted bootstrap promoted it, so its new replication ID cannot be compared with any other.
         let was_chosen = !is_recorded && is_last_master(now, chosen.pod);
         let has_all = |other| was_chosen || chosen.is_of(other) || chosen.covers(other, candidates);
         let may_have_more = |other| is_stray(other) || !has_all(other);
@@ -111,7 +114,8 @@ fn outnumbered<'a>(
     })
 }
 
-/// Those that do not name a master's stream. A follower that was asked a moment later names the same one, and more of it.
+/// The candidates whose replication ID differs from a master's. Its own replicas are left out, because one that was queried a
+/// moment later reports a higher offset.
 fn other_streams<'c, 'a>(
     candidates: &'c [Candidate<'a>],
     master: &Candidate<'a>,
@@ -121,7 +125,7 @@ fn other_streams<'c, 'a>(
     all.filter(move |other| other.report.history.id != *stream)
 }
 
-/// A master that was replaced and has not heard of it lacks what its successor took: it stays only if nothing of that is left.
+/// Handles a master that was replaced without noticing. It lacks its successor's writes, so it is kept only if no copy of them remains.
 fn deposed<'a>(
     now: &GroupView<'a>,
     state: &MasterState,
@@ -155,7 +159,7 @@ fn deposed<'a>(
     }
 }
 
-/// A master that an interrupted seeding made was chosen by the evidence of then.
+/// Whether an interrupted bootstrap promoted this master, on the evidence available then.
 fn is_being_seeded(now: &GroupView<'_>, chosen: &Candidate<'_>) -> bool {
     is_marked(now) && is_last_master(now, chosen.pod)
 }
