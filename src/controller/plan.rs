@@ -61,52 +61,52 @@ mod update;
 #[cfg(test)]
 mod tests;
 
-/// What to do, what to say, and what to keep in mind.
+/// The result of planning: the steps, the status and the time of the next reconcile.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Plan {
     /// The requests, in order.
     pub steps: Vec<Step>,
     /// The status when they are done.
     pub status: PipelineStatus,
-    /// Numbers for the metrics; none if too few servers were asked to tell.
+    /// Values for the metrics. `None` if too few servers were queried.
     pub figures: Option<Figures>,
-    /// When to look again.
+    /// When to reconcile again.
     pub requeue: Duration,
-    /// The answers to what people ordered, given when the status is written.
+    /// The answers to users' requests, which are published after the status is written.
     pub answers: Vec<OrderAnswer>,
 }
 
-/// What objects are rendered from besides the spec: where Services lead now, and how many pods there may be.
+/// The planner's decisions that rendering needs in addition to the spec, such as endpoints and replica counts.
 #[derive(Clone, Debug, Eq, PartialEq)]
 #[expect(clippy::struct_excessive_bools, reason = "independent decisions")]
 pub struct RenderInput {
-    /// Who is behind the Services.
+    /// The pods that the operator's slices route to.
     pub endpoints: Endpoints,
-    /// How many data pods there may be now.
+    /// The number of data pods to run now.
     pub data: u16,
-    /// How many Dukes there may be now.
+    /// The number of Dukes to run now.
     pub dukes: u32,
-    /// Whether no Duke has anything to remember, so that all may be replaced at once.
+    /// Whether no Duke has election state, so that all may be replaced at once.
     pub has_blank_dukes: bool,
-    /// The class that Dukes start with.
+    /// The durability class that Dukes start with.
     pub durability: Durability,
     pub(crate) gate: crate::render::gate::GateState,
     pub(crate) one_pod: Option<crate::render::one_pod::Stage>,
     /// Why no data pod may be evicted now, if so.
     pub budget_closed: Option<&'static str>,
-    /// The same of the Dukes.
+    /// Why no Duke may be evicted now, if so.
     pub duke_budget_closed: Option<&'static str>,
-    /// What the data pods start with.
+    /// The data pods' configuration files.
     pub files: Files,
-    /// What the pods need to speak TLS.
+    /// The certificate and CAs that the pods mount.
     pub tls: Option<Bundle>,
-    /// The users of applications that servers know from their start on, by name.
+    /// The application users in the servers' ACL file, by name.
     pub users: BTreeMap<String, ApplicationUser>,
     /// The logins that users' binding Secrets may publish now, by Secret.
     pub(crate) logins: BTreeMap<String, UserLogin>,
     /// What binding Secrets keep from their live version.
     pub(crate) published: crate::render::binding::Published,
-    /// What the group's own passwords are to be written for, if they are being changed.
+    /// The next stage of a rotation of the internal passwords, if one is running.
     pub next_passwords: Option<NextStage>,
     /// Whether the data pods are scaled to zero. Their Services and files stay.
     pub(crate) stops_data: bool,
@@ -125,29 +125,29 @@ pub struct RenderInput {
     pub(crate) link: crate::render::follow::LinkState,
 }
 
-/// Renders the endpoint slices, with their hashes: all that a switch changes.
+/// Renders the objects that must stay current during a master change or with an invalid spec, with their hashes.
 pub trait RenderSlices {
-    /// All of them.
+    /// Renders the operator's EndpointSlices.
     fn render_slices(&self, endpoints: &Endpoints) -> Vec<Object>;
 
-    /// What a group cannot do without while its spec is not followed.
+    /// Renders the objects that a group needs even while its spec is not applied.
     fn render_kept(&self, kept: &Kept) -> Vec<Object>;
 }
 
-/// What goes on changing while a spec is not followed.
+/// The decisions that are still made while a spec is not applied.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Kept {
-    /// Why no data pod may be evicted now, if so; nothing if that cannot be told without the spec.
+    /// Whether a data pod may be evicted now, or why not. `None` if that cannot be decided without the spec.
     pub budget: Option<Result<(), &'static str>>,
     /// Why no Duke may be evicted now, if so.
     pub duke_budget_closed: Option<&'static str>,
-    /// The certificate that pods have, or the next one.
+    /// The pods' current certificate, or its successor.
     pub tls: Option<Bundle>,
 }
 
-/// Renders all wanted objects, with their hashes, in the order in which they are to be applied.
+/// Renders the desired objects.
 pub trait Render: RenderSlices {
-    /// All of them.
+    /// Returns all objects with their hashes, in the order in which to apply them.
     fn render(&self, input: &RenderInput) -> Vec<Object>;
 }
 
@@ -165,14 +165,14 @@ impl Plan {
         self.steps.is_empty() && self.answers.is_empty() && !is_due(&self.status, observed, state)
     }
 
-    /// Whether it takes back an object that has lost its owner.
+    /// Whether it adopts an object that has lost its owner.
     #[must_use]
     pub fn adopts(&self) -> bool {
         self.steps.iter().any(|step| step.action.adopts())
     }
 }
 
-/// Makes the whole plan. If that changes nothing, it also returns what [`replan`] needs.
+/// Builds the full plan. If that changes nothing, it also returns what [`replan`] needs.
 pub(crate) fn plan(
     desired: &Requirements,
     observed: &Observation,
@@ -443,7 +443,7 @@ fn plan_growth(
     )
 }
 
-/// Makes every test of a plan also test that its concerns asked the mode.
+/// Asserts in debug builds, and so in every planner test, that the mode allows each step.
 fn check(now: &GroupView<'_>, steps: &[Step]) {
     let is_allowed = |step: &Step| now.may(Change::of(&step.action, &now.desired.names));
     debug_assert!(
@@ -518,9 +518,10 @@ fn requeue(
     }
 }
 
-/// Follows a switch at once: slices, labels, status, and nothing else.
+/// Plans the immediate response to a master change: only slices, labels and the status.
 ///
-/// Unless a Duke has told of a later master than the status, that is left to a whole pass: labels may be ahead of the status.
+/// It plans steps only if a Duke reports a later epoch than the status. Anything else is left to a full reconcile, because the
+/// labels may be ahead of the status.
 #[must_use]
 pub fn announce(
     desired: &Requirements,

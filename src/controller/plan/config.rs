@@ -1,4 +1,4 @@
-//! What servers and Dukes are configured with: directives, derived sizes, credentials and TLS.
+//! Plans the configuration of servers and Dukes: directives, derived sizes, credentials and TLS.
 
 use std::collections::BTreeSet;
 

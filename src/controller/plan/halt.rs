@@ -1,4 +1,6 @@
-//! The plan for a group that is only served as it is: its spec cannot be followed, or its Pipeline was deleted.
+//! The reduced plan for a *halted* group: its spec is invalid, its deletion is blocked, or its pods are too old to manage. Pure.
+//!
+//! The operator keeps such a group reachable, but applies no change from the spec.
 
 use super::{
     Kept, Plan, RenderSlices, check,
@@ -20,9 +22,8 @@ use crate::{
     kubernetes::kind::{Kind, Object},
 };
 
-/// The plan for a spec that is not followed: the group that exists is still served. Services and
-/// labels follow its master, new Dukes and data pods are made known, its certificate is renewed as long as the spec still
-/// asks for one; nothing else is made, changed or deleted for the spec's sake.
+/// Plans for a group whose spec is not applied. Services and labels still follow the master, new Dukes and data pods join the
+/// membership lists, and the certificate is renewed if the spec still asks for one. Nothing else is created, changed or deleted.
 #[must_use]
 pub fn halt(
     desired: &Requirements,
@@ -93,12 +94,12 @@ fn serve(
 ) -> Vec<Step> {
     let (desired, observed) = (now.desired, now.observed);
     let kept = renderer.render_kept(&Kept {
-        // What the only pod of a group keeps is in its spec.
+        // Only the spec shows whether a single pod keeps its data.
         budget: (desired.data > 1).then(|| disruption::may_be_evicted(now)),
         duke_budget_closed: membership::may_be_evicted(now).err(),
         tls: settings::encryption::decide(now),
     });
-    // A Secret that pods mount is put back.
+    // Recreate a missing Secret, because pods mount it. Other objects are only updated.
     let is_there =
         |object: &Object| object.kind() == Kind::Secret || observed.live.contains_key(&object.id());
     let mut objects = renderer.render_slices(&roles::endpoints(now));
@@ -120,7 +121,7 @@ fn serve(
     steps
 }
 
-/// The answers to all orders of this moment while none is followed, for a reason that is a clause.
+/// Refuses all pending user requests. `why` is a clause.
 fn refuse(now: &GroupView<'_>, why: &str) -> Vec<OrderAnswer> {
     let moved = now.observed.switchover.as_deref();
     let accepted = now.observed.order.as_deref();

@@ -17,20 +17,20 @@ pub(crate) mod tls;
 pub(super) mod topology;
 pub mod view;
 
-/// What a plan has to reach: the spec, reduced to what plans look at.
+/// The desired state of a group: the parts of the spec that the planner needs.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Requirements {
     /// The names of its objects.
     pub names: Names,
-    /// How many data pods.
+    /// The number of data pods.
     pub data: u16,
-    /// How many Dukes.
+    /// The number of Dukes.
     pub dukes: u32,
     /// The backups that the spec asks for.
     pub(crate) backup: Option<backup::Request>,
     /// Its place in a cluster, if it is a shard.
     pub(crate) shard: Option<crate::api::shard::Shard>,
-    /// What the operator may change by itself, and what it has to offer.
+    /// What the operator may change automatically, and the updates that are available.
     pub(crate) maintenance: maintenance::Request,
     /// What the group is doing. The first stage of a plan sets it.
     pub(crate) activity: mode::Activity,
@@ -83,11 +83,11 @@ impl Requirements {
 /// How the master is chosen, and what it replicates from.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) struct MasterRequirements {
-    /// How many Dukes must agree that the master is down, if the user says so.
+    /// How many Dukes must agree that the master is down, if that is not a simple majority.
     pub(crate) quorum: Option<u32>,
-    /// What is promised of clients' writes.
+    /// The durability class of client writes.
     pub(crate) durability: Durability,
-    /// Whether the spec leaves that to the number of data pods.
+    /// Whether the spec omits the class, so that it depends on the number of data pods.
     pub(crate) has_default_durability: bool,
     /// The restore, standby or write fence that the spec asks for.
     pub(crate) follow: crate::api::follow::Request,

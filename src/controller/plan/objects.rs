@@ -1,8 +1,8 @@
-//! Which owned objects have to be written: those that are missing, lost their owner, were rendered
-//! otherwise, or were changed by somebody. Pure.
+//! Decides which owned objects to write: those that are missing, have lost their owner, are rendered differently, or were changed
+//! externally. Pure.
 //!
-//! What somebody changes again and again is told instead of fought over, and nothing is made that
-//! would mount somebody else's object for ours.
+//! If another client keeps changing an object, the operator backs off and reports the conflict. It creates no workload whose pods
+//! would mount another owner's object in place of the group's own.
 
 use std::{collections::BTreeSet, time::Instant};
 
@@ -32,26 +32,26 @@ pub(super) mod retention;
 pub mod template;
 pub(super) mod writes;
 
-/// Stands in the reason for writing the StatefulSet or the Deployment when that follows an order to restart their pods.
+/// Part of a workload write's reason when it follows a restart request.
 pub const RESTART_ORDERED: &str = "is starting a rolling restart, requested";
-/// Why a StatefulSet or a Deployment is written whose number of pods changes.
+/// Part of a workload write's reason when it changes the number of pods.
 pub const IS_SCALED: &str = "is scaled";
 
-/// The changes of objects, slices apart because they come first.
+/// The planned writes. Slices are kept separate because they are written first.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Changes {
     /// Writes of EndpointSlices.
     pub slices: Vec<Step>,
     /// All other writes, in the order in which they were rendered.
     pub others: Vec<Step>,
-    /// Everything that is wanted.
+    /// The IDs of all desired objects.
     pub desired: BTreeSet<ObjectId>,
-    /// Whether pods may change by these writes.
+    /// Whether the StatefulSet is among the writes, so that data pods may change.
     pub touches_pods: bool,
 }
 
 impl Changes {
-    /// Whether the object of this printed id is to be written.
+    /// Whether the object with this formatted ID is to be written.
     #[must_use]
     pub fn differs(&self, id: &str) -> bool {
         self.slices
@@ -73,7 +73,7 @@ impl Changes {
     }
 }
 
-/// Compares what is wanted with what is there.
+/// Compares the desired objects with the live ones.
 #[must_use]
 pub fn changes(
     desired: Vec<Object>,
@@ -115,7 +115,7 @@ fn routes_foreign_service(object: &Object, outcomes: &Outcomes) -> bool {
     })
 }
 
-/// How an object has to be written, and why, if it has to.
+/// The step that applies, creates or adopts an object, if one is needed.
 fn change(desired: Object, observed: &Observation, state: &mut ObjectsState) -> Option<Step> {
     let id = desired.id();
     if let Some(live) = observed.live.get(&id) {
@@ -143,7 +143,7 @@ fn change(desired: Object, observed: &Observation, state: &mut ObjectsState) -> 
     ))
 }
 
-/// Why an object is rendered otherwise than it was written last.
+/// Why an object's rendering differs from the last one written.
 fn what_changes(desired: &Object, live: &Object) -> (Cause, String) {
     let order = template::restarted_at(desired);
     if let Some(time) = order.filter(|_| order != template::restarted_at(live)) {
@@ -166,12 +166,12 @@ fn difference(
     now: Instant,
 ) -> Option<(Cause, String)> {
     if live.meta().deletion_timestamp.is_some() {
-        // It comes back when it is gone; its deletion wakes us.
+        // It is recreated once it is gone, and its deletion triggers a reconcile.
         return None;
     }
     let id = desired.id();
     if live.hash() != desired.hash() {
-        // Where clients are sent is never left wrong: that changes with every switch, back and forth, too.
+        // Slices route clients, so they never back off. They can also legitimately return to an earlier value after a master change.
         let is_urgent = id.kind == Kind::EndpointSlice;
         if is_urgent || state.written.get(&id).map(String::as_str) != Some(desired.hash()) {
             return Some(what_changes(desired, live));
@@ -189,8 +189,7 @@ fn difference(
     if state.verified.get(&id) == Some(&version) && !has_open_drift(&id, state) {
         return None;
     }
-    // This version is put back once: what the API server itself writes differently from what was asked for must not be
-    // written again and again.
+    // Repair each version only once, so that fields which the API server normalises do not cause a write loop.
     state.verified.insert(id.clone(), version);
     let Some(field) = state.baselines.drift(desired, live) else {
         state.is_as_written(&id, now);
@@ -209,20 +208,20 @@ fn has_open_drift(id: &ObjectId, state: &ObjectsState) -> bool {
     state.drifts.get(id).is_some_and(is_open)
 }
 
-/// What keeps objects from being as they are wanted, as sentences.
+/// The messages that explain why objects differ from the desired state.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Troubles {
-    /// Somebody else's objects of our names.
+    /// Objects with the desired names that have another owner.
     pub foreign: Vec<String>,
-    /// What the API server does not accept.
+    /// Writes that the API server rejected.
     pub refused: Vec<String>,
-    /// Objects that somebody changes whenever they are put back.
+    /// Objects that another client changes again after each repair.
     pub contested: Vec<String>,
     /// What admission rewrote. The operator reports it and leaves it.
     pub rewritten: Vec<String>,
 }
 
-/// What keeps objects from being as they are wanted. The `awaited` Services may still belong to the source of a standby.
+/// Collects the problems with objects. The `awaited` Services may still belong to the source of a standby.
 #[must_use]
 pub fn troubles(
     changes: &Changes,
@@ -241,7 +240,7 @@ pub fn troubles(
     };
     let is_object = |target: &str| changes.desired.iter().any(|id| id.to_string() == target);
     for (target, refusal) in &outcomes.refusals {
-        // An error is news only as long as what it is about is still to be written.
+        // Report an error only while its object still has to be written.
         let is_past = is_object(target) && !changes.differs(target);
         // A refused resize falls back to a rolling update. Growth reports its own obstacles.
         let is_news =
@@ -275,7 +274,7 @@ fn contested(desired: &BTreeSet<ObjectId>, state: &ObjectsState) -> Vec<String> 
         .collect()
 }
 
-/// What pods of a kind cannot be made without: what their template mounts by name.
+/// The objects that the pod template of this kind of workload mounts.
 fn mounts(names: &Names, kind: Kind) -> Vec<ObjectId> {
     let id = |kind, name| ObjectId { kind, name };
     let secrets = [names.users_secret(), names.tls_secret()].map(|name| id(Kind::Secret, name));
@@ -289,7 +288,7 @@ fn mounts(names: &Names, kind: Kind) -> Vec<ObjectId> {
     }
 }
 
-/// Somebody else's object that pods of a kind would mount for ours.
+/// An object of another owner that the pods of this kind of workload would mount.
 #[must_use]
 pub fn foreign_mount(names: &Names, kind: Kind, outcomes: &Outcomes) -> Option<ObjectId> {
     mounts(names, kind)
@@ -297,14 +296,14 @@ pub fn foreign_mount(names: &Names, kind: Kind, outcomes: &Outcomes) -> Option<O
         .find(|id| outcomes.is_foreign(id))
 }
 
-/// Owned objects that nothing wants any more; `desired` are those that are rendered.
+/// Deletes the owned objects that are not among the `desired` ones.
 #[must_use]
 pub fn surplus(
     desired: &BTreeSet<ObjectId>,
     requirements: &Requirements,
     observed: &Observation,
 ) -> Vec<Step> {
-    // It repeats what stands elsewhere. While that cannot be had it is not rendered, and stays.
+    // The binding Secret is not rendered while its password or certificate is unavailable, but must not be deleted then.
     let binding = ObjectId {
         kind: Kind::Secret,
         name: requirements.names.binding_secret(),
@@ -324,7 +323,7 @@ pub fn surplus(
         .live
         .iter()
         .filter(|(id, live)| !desired.contains(id) && live.meta().deletion_timestamp.is_none())
-        // Passwords and keys are never deleted by us.
+        // Never delete passwords or keys, apart from their copies in binding Secrets.
         .filter(|(id, live)| id.kind != Kind::Secret || may_go(id, live))
         .map(|(id, live)| {
             let action = Action::Api(ApiRequest::DeleteObject {

@@ -20,7 +20,8 @@ use crate::{
 
 /// How long the leader gets to follow a failover.
 pub(super) const FAILOVER_GRACE: Duration = Duration::from_millis(200);
-/// The same while the old master runs. Its agent forwards clients, and only the leader can record why it was replaced.
+/// Replaces [`FAILOVER_GRACE`] while the old master runs. Its agent forwards clients, and only the leader can record why it was
+/// replaced.
 pub(super) const SWITCHOVER_GRACE: Duration = Duration::from_secs(3);
 
 /// The writes that route clients to a new master, in order.

@@ -1,8 +1,8 @@
-//! What the status says after a plan: a pure function of what was seen and what was decided.
+//! Computes a Pipeline's status from the observation and the planner's decisions. Pure.
 //!
-//! Nothing in it changes while nothing happens but writes: no counters, no remaining times. The
-//! field `master` names nobody while nobody is master; the last one is kept beside it for ever,
-//! because after a loss of everything it is evidence of where the newest data lies.
+//! The status has no running counters or remaining times, so client writes alone cause no status
+//! update. `master` is empty while the group has none. `lastMaster` is kept regardless, because
+//! after a total outage it shows where the newest data is.
 
 use std::collections::BTreeSet;
 
@@ -66,46 +66,46 @@ mod sync;
 mod synchronous;
 mod volumes;
 
-/// What was decided, as far as the status speaks of it.
+/// The planner's decisions that the status reports.
 #[derive(Debug)]
 pub struct Decisions<'a> {
-    /// About a missing master.
+    /// The decision on a bootstrap.
     pub seeding: &'a Seeding,
-    /// About what a human ordered.
+    /// The decision on a request to accept a data loss.
     pub order: &'a Order<'a>,
-    /// About pods that have to go.
+    /// The next action of the rolling update.
     pub roll: &'a Roll,
-    /// About pods that have to start anew although they are of the wanted revision, by uid.
+    /// The uids of the pods that must restart although they have the desired revision.
     pub restarts: &'a BTreeSet<String>,
-    /// About where a human wants the master.
+    /// The decision on a switchover request.
     pub switchover: &'a Switchover,
-    /// About directives that running servers take.
+    /// The state of the directives that can change at run time.
     pub settings: &'a Settings,
-    /// About the users of applications.
+    /// The state of the application users.
     pub users: &'a Users,
-    /// What keeps objects from being as they are wanted.
+    /// Why objects differ from the desired state.
     pub troubles: &'a Troubles,
     /// The live Deployment of the Dukes.
     pub deployment: Option<&'a Deployment>,
-    /// How far a change of the group's own passwords is.
+    /// The state of a rotation of the internal passwords.
     pub rotation: &'a Rotation,
-    /// Whether applications are told how to reach the group.
+    /// Whether the binding Secret exists.
     pub binding: bool,
-    /// The kinds of objects whose pods this version of the operator would make otherwise.
+    /// The kinds of workloads for which this operator version has a newer pod template.
     pub behind: &'a [Kind],
-    /// About memory and replication buffers.
+    /// The sizes of memory and replication buffers.
     pub(crate) sizing: &'a Sizing,
     pub(crate) synchronous: &'a Synchronous,
     pub(crate) hostnames: &'a Hostnames,
     /// The operation that keeps pods or volumes from being up to date.
     pub(crate) operation: Option<&'a (Reason, String)>,
-    /// About a restore or a standby.
+    /// The state of a restore or standby.
     pub(crate) follow: &'a Follow,
-    /// About backups and the archive.
+    /// The state of the backups and the archive.
     pub(crate) backup: &'a backup::Outcome,
     /// Whether the live StatefulSet has an outdated claim template.
     pub(crate) has_successor: bool,
-    /// What the plan's concerns wait for.
+    /// What the stages are waiting for.
     pub(crate) waiting_for: Vec<String>,
 }
 
@@ -199,7 +199,7 @@ fn show_decisions(status: &mut PipelineStatus, now: &GroupView<'_>, decisions: &
     }
 }
 
-/// Every concern's verdict. Of two with the same rank, `Ready` quotes the earlier one.
+/// The verdicts on all conditions. Of two with the same rank, `Ready` quotes the earlier one.
 fn verdicts(
     now: &GroupView<'_>,
     decisions: &Decisions<'_>,
@@ -266,15 +266,14 @@ fn caveats(now: &GroupView<'_>) -> Option<String> {
     (!all.is_empty()).then(|| all.join("; "))
 }
 
-/// The status with the master that the Dukes agreed on as the last one, and everything else as it
-/// was.
+/// The stored status, updated with the master that the Dukes agree on.
 #[must_use]
 pub fn follow(now: &GroupView<'_>, state: &ReconcileState) -> PipelineStatus {
     let mut status = now.observed.status.clone();
     let (Some(agreed), Some(master)) = (now.agreed, now.master) else {
         return status;
     };
-    // The Dukes have yet to hear of that one, and nothing else tells of it.
+    // The Dukes do not know of the bootstrapped master yet, and the status is its only record.
     if seeding::is_half_seeded(now) {
         return status;
     }
@@ -307,7 +306,7 @@ pub fn follow(now: &GroupView<'_>, state: &ReconcileState) -> PipelineStatus {
     status
 }
 
-/// Names the master that is there, or nobody.
+/// Sets the fields of the current master, or clears them.
 fn show_master(status: &mut PipelineStatus, master: Option<&DataPod>) {
     status.master = master.map(|pod| pod.facts.name.clone());
     status.master_address = master
@@ -318,7 +317,7 @@ fn show_master(status: &mut PipelineStatus, master: Option<&DataPod>) {
     status.master_since = made.map(|last| last.time.clone());
 }
 
-/// The status right after a switch, before anybody but the Dukes was asked.
+/// The status right after a master change, when only the Dukes have been queried.
 #[must_use]
 pub fn announced(now: &GroupView<'_>, state: &ReconcileState) -> PipelineStatus {
     let mut status = follow(now, state);
@@ -344,7 +343,7 @@ pub fn announced(now: &GroupView<'_>, state: &ReconcileState) -> PipelineStatus 
     status
 }
 
-/// The status of a Pipeline whose spec is not followed.
+/// The status of a Pipeline whose spec is not applied.
 #[must_use]
 pub fn halted(now: &GroupView<'_>, why: Halt<'_>, state: &ReconcileState) -> PipelineStatus {
     let mut status = observed(now, state);

@@ -1,4 +1,4 @@
-//! The steps a plan is made of: each is one request, with the reason for it. Pure data.
+//! The steps of a plan. Each is one request to the API server, a data server or a Duke, with its reason. Pure data.
 
 use std::{net::SocketAddr, time::Duration};
 
@@ -14,11 +14,11 @@ pub(crate) mod api;
 mod duke;
 mod server;
 
-/// How soon to look again while something is under way.
+/// The time until the next reconcile while work is in progress.
 pub(super) const SOON: Duration = Duration::from_millis(400);
 
-/// How soon to look again when all is well, or waits for a person: servers are asked then, never the
-/// API server.
+/// The time until the next reconcile while the group is healthy or waits for a user. Such a poll queries the servers, but never
+/// the API server.
 pub(crate) const LATER: Duration = Duration::from_secs(5);
 
 /// One request, by its recipient.
@@ -31,7 +31,7 @@ pub(crate) enum Action {
 }
 
 impl Action {
-    /// Takes this very pod away.
+    /// Removes a pod, provided that it still has the observed uid.
     pub(crate) fn delete_pod(facts: &PodFacts, removal: Removal) -> Self {
         Self::Api(ApiRequest::DeletePod {
             name: facts.name.clone(),
@@ -49,7 +49,7 @@ impl Action {
         }
     }
 
-    /// The data node or Duke that is asked; none for requests to the API server.
+    /// The address of the server or Duke. `None` for a request to the API server.
     pub(crate) fn server(&self) -> Option<SocketAddr> {
         match self {
             Self::Api(_) => None,
@@ -57,12 +57,12 @@ impl Action {
         }
     }
 
-    /// Whether it takes back an object that has lost its owner.
+    /// Whether it adopts an object that has lost its owner.
     pub(crate) fn adopts(&self) -> bool {
         matches!(self, Self::Api(ApiRequest::Adopt { .. }))
     }
 
-    /// Whether clients do not find the master as long as this is refused.
+    /// Whether clients cannot reach the master until this action succeeds.
     pub(crate) fn leads_clients(&self) -> bool {
         matches!(self.object(), Some(Object::EndpointSlice(_)))
             || matches!(
@@ -75,7 +75,7 @@ impl Action {
             )
     }
 
-    /// The object of ours that is written, as it is wanted.
+    /// The desired version of the owned object that it writes.
     pub(crate) fn object(&self) -> Option<&Object> {
         match self {
             Self::Api(
@@ -87,8 +87,8 @@ impl Action {
         }
     }
 
-    /// What a request to the API server is about, and what it asks for: the same request is
-    /// repeated with growing pauses, another one is sent at once. None for orders to servers.
+    /// The target and content of a request to the API server, for backoff: the same request is delayed after a failure, and a
+    /// different one is sent at once. `None` for commands to servers and Dukes.
     pub(crate) fn request(&self) -> Option<(String, String)> {
         match self {
             Self::Api(request) => Some(request.identity()),
@@ -96,11 +96,11 @@ impl Action {
         }
     }
 
-    /// Whether later steps of the same pass must not be taken when this one failed.
+    /// Whether a failure of this step must stop later steps of the same reconcile.
     ///
-    /// The steps of a seeding build upon each other, and nobody is labelled master before the former
-    /// one has lost that label (other steps go on then). All others stand alone: an unreachable Duke must not keep a pod from
-    /// its label.
+    /// The steps of a bootstrap depend on each other. No pod may be labelled master before the former one has lost that label,
+    /// although other steps continue then. All other steps are independent, so that an unreachable Duke cannot delay a pod's
+    /// label.
     pub(crate) fn is_foundation(&self) -> bool {
         match self {
             Self::Api(request) => matches!(
@@ -113,7 +113,7 @@ impl Action {
     }
 }
 
-/// What a step responds to, where its action does not say. Selects the step's event.
+/// What a step responds to, if its action does not show that. It selects the step's event.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Cause {
     /// Ordinary progress towards the spec.
@@ -135,7 +135,7 @@ pub struct Step {
     pub(crate) action: Action,
     /// Why: a clause for logs and explanations.
     pub why: String,
-    /// The same for code, which never searches `why`.
+    /// The reason in typed form, so that no code has to parse `why`.
     pub cause: Cause,
 }
 

@@ -186,7 +186,7 @@ impl<'a> Backups<'a> {
         }
     }
 
-    /// Unlike [`Self::overdue`], this does not rely on the CronJob, whose status stands still while it skips runs.
+    /// Unlike [`Self::overdue`], this does not rely on the CronJob, whose status is not updated while it skips runs.
     fn is_too_old(&self) -> bool {
         let both = self.last_success.zip(self.request.age_max);
         both.is_some_and(|(time, limit)| self.now.observed.time.duration_since(time) > limit)

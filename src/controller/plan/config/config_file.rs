@@ -1,16 +1,16 @@
-//! Which text each data pod finds in its configuration file, and who has to start anew with it. Pure.
+//! Decides the configuration file of each data pod, and which pods must restart to load it. Pure.
 //!
-//! A text with which no server was seen to start is in nobody's file, but for one pod's that a roll
-//! is about to replace: it is the candidate. When that pod is back with it, all get it. So a line
-//! that servers refuse stops one pod, and all others start again with what they had.
+//! Pods get only a *proven* text: one with which a server has started. A new text first goes to a single *candidate*, the pod
+//! that the rolling update replaces next. Once that pod has come back with it, all pods get it. A line that servers reject
+//! therefore stops one pod, while the others can still restart with their previous file.
 //!
-//! Directives that running servers take are tried with them first; a text that differs in nothing
-//! else is proven by that. What a server was started with it says itself.
+//! Directives that can change at run time are first set on the running servers, which proves a text that differs in nothing else.
+//! Each server reports the name of the text that it started with.
 //!
-//! Servers read their log or their snapshot as `appendonly` says in the text, where a script starts them. Those that the
-//! agent's program starts itself are told which of the two is newer, whatever the text says.
+//! A server started by a custom script loads its AOF or its RDB file as `appendonly` in the text dictates. A server that the
+//! agent starts loads whichever is newer.
 //!
-//! The line that has servers speak TLS is ours and proves nothing: it is in all texts at once.
+//! The line that enables TLS comes from the operator and needs no trial, so it is added to all texts at once.
 
 use std::collections::BTreeSet;
 
@@ -33,7 +33,7 @@ use crate::{
     },
 };
 
-/// The files as they stand.
+/// The files in the live ConfigMap.
 #[must_use]
 pub fn present(now: &GroupView<'_>) -> Option<Files> {
     let names = &now.desired.names;
@@ -44,14 +44,14 @@ pub fn present(now: &GroupView<'_>) -> Option<Files> {
     Files::read(names, now.observed.live.get(&id)?.downcast()?)
 }
 
-/// The same, or the files that a deleted Pipeline of this name has left.
+/// Like [`present`], but falls back to the files that a deleted Pipeline of this name has left.
 pub(crate) fn present_or_orphaned(now: &GroupView<'_>) -> Option<Files> {
     let mut orphans = now.observed.lost.values();
     present(now).or_else(|| orphans.find_map(|it| Files::read(&now.desired.names, it.downcast()?)))
 }
 
-/// Why a server's first log of writes is not whole, if that is so. Whoever starts with the directive reads that log and
-/// nothing else, so that until then nobody is started with it.
+/// Why a server's first AOF is not complete yet. A server that starts with `appendonly yes` loads only the AOF, so until then no
+/// file may contain that directive.
 #[must_use]
 pub fn unfinished_log(now: &GroupView<'_>, pod: &DataPod) -> Option<String> {
     let is_desired = writes_log(&now.desired.config.file.text);
@@ -71,7 +71,7 @@ pub fn unfinished_log(now: &GroupView<'_>, pod: &DataPod) -> Option<String> {
     }
 }
 
-/// Whether servers that start with a text keep a log of every write.
+/// Whether a configuration text enables the AOF.
 fn writes_log(text: &str) -> bool {
     let mut values = text.lines().filter_map(|line| {
         let (name, value) = line.trim().split_once(char::is_whitespace)?;
@@ -85,14 +85,14 @@ fn writes_log(text: &str) -> bool {
         .eq_ignore_ascii_case("yes")
 }
 
-/// Whether a server says of its log of every write what is wished.
+/// Whether a server reports `wish` as its value of `appendonly`.
 fn keeps_log(report: &NodeReport, wish: &str) -> bool {
     let told = report.config.get("appendonly");
     told.is_some_and(|told| told.eq_ignore_ascii_case(wish))
 }
 
-/// What a text has to say besides so that who starts with it reads what servers wrote last: these begin and end to keep a
-/// log at once, whatever else holds the wanted text up.
+/// The line to append to `text` so that a restarted server loads the file that was written last. Running servers switch the AOF
+/// on or off immediately, even while the rest of the desired text is held back.
 fn logging(now: &GroupView<'_>, settings: &Settings, text: &str) -> Option<&'static str> {
     let wish = now.desired.config.live.get("appendonly")?.to_lowercase();
     let all_say_so =
@@ -115,13 +115,13 @@ fn silent<'a>(now: &GroupView<'a>) -> impl Iterator<Item = &'a DataPod> {
     data.filter(|pod| pod.answer.given().is_none())
 }
 
-/// Data pods that have to start anew to have what the spec asks for, by uid.
+/// The uids of the data pods that must restart to load the desired configuration.
 #[must_use]
 pub fn restarts(now: &GroupView<'_>, settings: &Settings) -> BTreeSet<String> {
     let Some(files) = present(now) else {
         return BTreeSet::new();
     };
-    // Whoever has a role came up with its text, and may merely be slow to answer.
+    // A pod with a role label has started with its text, and may only be slow to answer.
     let is_down =
         |pod: &&DataPod| pod.facts.main == MainContainer::Stopped || pod.facts.role.is_none();
     let down = silent(now)
@@ -129,7 +129,7 @@ pub fn restarts(now: &GroupView<'_>, settings: &Settings) -> BTreeSet<String> {
         .map(|pod| &pod.facts.uid)
         .filter(|uid| files.outdated.contains(*uid));
     let mut uids: BTreeSet<String> = down.cloned().collect();
-    // What running servers refuse no server is started with.
+    // Never restart a server with a value that running servers reject.
     if settings.differs || ignores_its_file(now, &files) {
         return uids;
     }
@@ -141,8 +141,7 @@ pub fn restarts(now: &GroupView<'_>, settings: &Settings) -> BTreeSet<String> {
     uids
 }
 
-/// Whether the pod with the candidate has started anew without reading it: its command reads
-/// something else, and to restart it again would change nothing.
+/// Whether the candidate pod restarted without loading its text. Its command reads another file, so a further restart would not help.
 fn ignores_its_file(now: &GroupView<'_>, files: &Files) -> bool {
     files.candidate.as_ref().is_some_and(|candidate| {
         answering(now).any(|(pod, report)| {
@@ -153,12 +152,12 @@ fn ignores_its_file(now: &GroupView<'_>, files: &Files) -> bool {
     })
 }
 
-/// The files as they should be now, `next` being the pod that is about to be replaced.
+/// The desired files. `next` is the pod that the rolling update is about to replace.
 #[must_use]
 pub fn decide(now: &GroupView<'_>, settings: &Settings, next: Option<&DataPod>) -> Files {
     let highest = now.observed.data.iter().map(|pod| pod.ordinal);
     let existing = highest.max().map_or(0, |ordinal| ordinal.saturating_add(1));
-    // One that may not leave yet is made anew, and needs its file then.
+    // A pod that may not be scaled away yet can be recreated, and then needs its file.
     let pods = now.holders_end().max(existing);
     let is_bounded = now.durability().when_cut_off() == Durability::Bounded;
     let wish = &now.desired.config.file;
@@ -172,9 +171,9 @@ pub fn decide(now: &GroupView<'_>, settings: &Settings, next: Option<&DataPod>) 
         };
     };
     let mut files = choose(now, settings, next, &present);
-    // Running servers are given what they take, whatever becomes of the other lines.
+    // Run-time directives are applied to running servers even while the other lines are held back.
     files.live = live(now, settings, &present, &files.proven);
-    // Pods with certificates never become ready without this line, whatever becomes of the user's.
+    // Pods with certificates never become Ready without this line, so add it even while the user's lines are held back.
     if speaks_tls(&wish.text) {
         files.proven = with_tls(&files.proven);
         if let Some(candidate) = &mut files.candidate {
@@ -201,7 +200,7 @@ fn choose(
         candidate: None,
         ..present.clone()
     };
-    // Before the first master there is nothing to lose, and nobody to try it while others serve.
+    // Before the first master there is no data to protect, and no need for a trial.
     if present.proven == text || now.is_fresh() {
         return taken();
     }
@@ -222,8 +221,8 @@ fn choose(
     }
 }
 
-/// The names of directives that running servers were given. One that was taken out of the spec stays among them until every
-/// server has answered that it went back to its default, and the `proven` text would not give it to the next one that starts.
+/// The names of the directives that were set on running servers. One that was removed from the spec stays listed until every
+/// server has confirmed its reset, and the `proven` text no longer sets it.
 fn live(now: &GroupView<'_>, settings: &Settings, present: &Files, proven: &str) -> String {
     let wish = &now.desired.config.file.live;
     if silent(now).next().is_none() && !settings.differs && proven == readable_text(now, present) {
@@ -238,8 +237,8 @@ fn live(now: &GroupView<'_>, settings: &Settings, present: &Files, proven: &str)
     all.join(" ").trim().to_owned()
 }
 
-/// Whether the pod that tries the wanted text has come up with it. While there is a master that means a copy of its data, too:
-/// some lines keep a server from reading what is there.
+/// Whether the candidate pod has started with the desired text. If there is a master, the pod must also have synced, because some
+/// lines prevent a server from loading data.
 fn is_proven(now: &GroupView<'_>, present: &Files) -> bool {
     let text = readable_text(now, present);
     let tried = present.candidate.as_ref();
@@ -248,12 +247,12 @@ fn is_proven(now: &GroupView<'_>, present: &Files) -> bool {
     };
     let name = name_of(&text);
     answering(now).any(|(pod, report)| {
-        // Where the former text has the same name, only a new pod has surely read this one.
+        // If the previous text has the same name, only a new pod is certain to have read this one.
         let has_read = name != name_of(&present.proven) || pod.facts.uid != tried.uid;
         let is_master = now
             .master
             .is_some_and(|master| master.facts.uid == pod.facts.uid);
-        // A master that runs and only missed a question has a copy to give.
+        // A running master that only missed one query can still be synced from.
         let runs =
             |master: &DataPod| master.facts.main == MainContainer::Running && !now.master_is_down();
         let is_without_copy = !now.master_answers() && !now.master.is_some_and(runs);
@@ -266,8 +265,8 @@ fn is_proven(now: &GroupView<'_>, present: &Files) -> bool {
     })
 }
 
-/// The wanted text, but until a master answers with a log if there is one to read, and without one if there is none: else a
-/// server would start empty whose data may be the newest. It is told to begin or end its log when it runs.
+/// The desired text, but with the proven `appendonly` setting until a master answers. Otherwise a server with possibly the newest
+/// data could start empty. The AOF is switched on or off at run time afterwards.
 fn readable_text(now: &GroupView<'_>, present: &Files) -> String {
     let text = &now.desired.config.file.text;
     let has_master = now.is_fresh() || now.master_answers();
@@ -279,8 +278,8 @@ fn readable_text(now: &GroupView<'_>, present: &Files) -> String {
     format!("{text}{line}")
 }
 
-/// Who tries the wanted text: whoever is replaced next, or tries something already, or one that does not come up with
-/// what it has; in a group that is down one that was not master.
+/// Selects the pod that tries the desired text: the next to be replaced, else the current candidate, else one that fails to start
+/// anyway. If all pods are down, it prefers one that was not master.
 fn candidate(now: &GroupView<'_>, next: Option<&DataPod>, present: &Files) -> Option<Candidate> {
     let text = &readable_text(now, present);
     let by_name = |name: &str| now.observed.data.iter().find(|pod| pod.facts.name == name);
@@ -302,7 +301,7 @@ fn candidate(now: &GroupView<'_>, next: Option<&DataPod>, present: &Files) -> Op
         .filter(is_spare)
         .max_by_key(|pod| last.is_none_or(|last| last.pod != pod.facts.name));
     let Some(pod) = next.or_else(|| by_name(&trying?.pod)).or(spare) else {
-        // Between its end and its return it is nowhere, and it has to find the text when it is back.
+        // The candidate's pod is being recreated, and must find the text when it starts.
         let text = text.clone();
         return trying.map(|tried| Candidate {
             text,
@@ -317,12 +316,12 @@ fn candidate(now: &GroupView<'_>, next: Option<&DataPod>, present: &Files) -> Op
     }))
 }
 
-/// Who may have started with a former text, once the files are as decided.
+/// The uids of the pods that may have started with an older text than `after` gives them.
 fn outdated(now: &GroupView<'_>, before: &Files, after: &Files) -> BTreeSet<String> {
     let is_changed = |pod: &DataPod| {
         let name = &pod.facts.name;
         let (before, after) = (before.text_of(name), after.text_of(name));
-        // Who has read the line for TLS in vain may as well have it.
+        // Dropping only the TLS line needs no restart.
         let differs = |after: &str| risky_lines(before).ne(risky_lines(after));
         differs(after) && differs(&with_tls(after))
     };
@@ -362,7 +361,7 @@ fn risky_lines(text: &str) -> impl Iterator<Item = &str> {
     })
 }
 
-/// What is to be said of a text that is being tried, or that pods wait for.
+/// The status message for a text that is being tried, or that pods must restart for.
 #[must_use]
 pub fn progress(now: &GroupView<'_>, settings: &Settings) -> Option<(Reason, String)> {
     let files = present(now)?;
@@ -418,7 +417,7 @@ pub fn progress(now: &GroupView<'_>, settings: &Settings) -> Option<(Reason, Str
     })
 }
 
-/// The lines of one text that the other does not have.
+/// The lines of `after` that `before` lacks, for a message.
 fn changed_lines(before: &str, after: &str) -> String {
     let before: BTreeSet<&str> = before.lines().collect();
     let name = name_of(after);

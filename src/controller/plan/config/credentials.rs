@@ -1,9 +1,10 @@
-//! What the status says of the users' passwords. Pure.
+//! Plans the commands that update passwords and ACL users, and derives the condition
+//! `CredentialsApplied`. Pure.
 //!
-//! Servers read their users when they start. So the passwords with which they were started are kept in
-//! use whatever happens to the Secret: a changed one is put back. When nobody knows them any more, new
-//! ones would only lock out whoever starts next; then the Secret is left as it is until a person has
-//! decided.
+//! Servers read their ACL file at startup, so the passwords that they started with must stay in use
+//! whatever happens to the users Secret. The operator therefore restores a changed password. If it
+//! no longer knows the passwords, new ones would lock out the next pod that starts, so it leaves
+//! the Secret alone until a user intervenes.
 
 use self::{application::Users, secret::anyone_runs};
 use super::rotation::{self, Rotation};
@@ -21,7 +22,7 @@ pub mod client;
 pub(crate) mod refused;
 pub mod secret;
 
-/// What to tell servers about those who may log in; `users` is what was decided about applications.
+/// The commands that update the servers' logins. `users` is the decision about application users.
 #[must_use]
 pub fn steps(now: &GroupView<'_>, users: Users) -> Vec<Step> {
     let clients = client::steps(now).into_iter().chain(users.steps);
@@ -114,7 +115,8 @@ fn judge(
     after(now)
 }
 
-/// What is said when all is well: for as long as the spec stays as it is, that something was put back.
+/// The verdict when nothing is wrong. A report that the Secret was restored stays until the spec
+/// changes.
 fn after(now: &GroupView<'_>) -> (ConditionStatus, Reason, String) {
     let before = now.observed.status.conditions.iter().find(|known| {
         known.type_ == ConditionType::CredentialsApplied.as_str()
@@ -148,8 +150,8 @@ fn listed(keys: &[&str]) -> String {
     format!("key {}", keys.join(", "))
 }
 
-/// Who refuses the operator's password, and with what words. Pods that go are left out: those of a
-/// Pipeline that was made anew may have been an earlier one's.
+/// The pods that reject the operator's login, with their replies. Terminating pods are ignored,
+/// because they may belong to the predecessor of a recreated Pipeline.
 fn refusing<'a>(now: &GroupView<'a>) -> Vec<(&'a str, &'a str)> {
     let data = now
         .observed
@@ -169,7 +171,7 @@ fn refusing<'a>(now: &GroupView<'a>) -> Vec<(&'a str, &'a str)> {
         .collect()
 }
 
-/// A data pod that refuses the Dukes' password, and its words.
+/// A data pod that rejects the Dukes' login, with its reply.
 fn refuses_the_dukes(now: &GroupView<'_>) -> Option<(String, String)> {
     now.answering().find_map(|(_, report)| {
         let mut refusals = report.nodes.iter();

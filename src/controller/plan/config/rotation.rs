@@ -1,18 +1,18 @@
-//! What a human orders by the annotation `kubernetes.lol/rotate-passwords`, and how it is followed. Pure.
+//! Rotates the internal passwords when a user sets the annotation `kubernetes.lol/rotate-passwords`. Pure.
 //!
-//! | stage | the order | everybody goes by the Secret | what is done |
+//! | Stage | Request | All pods match the Secret | Action |
 //! |---|---|---|---|
-//! | `Resting` | none | | nothing |
-//! | `Resting` | any | yes | new passwords are made, and written beside those in force |
-//! | `Spreading` | | yes | the new ones become those to log in with |
-//! | `Switched` | | yes | those before are taken out |
-//! | `Dropping` | the same | yes | it is answered and taken off the Pipeline |
-//! | `Dropping` | none | yes | the change is over |
-//! | `Dropping` | another | yes | the next change begins |
-//! | any | | no | whoever is behind is told, or waited for |
+//! | `Resting` | none | | none |
+//! | `Resting` | any | yes | generate new passwords, and add them to the active ones |
+//! | `Spreading` | | yes | switch logins to the new passwords |
+//! | `Switched` | | yes | remove the old passwords |
+//! | `Dropping` | the same | yes | answer the request and remove the annotation |
+//! | `Dropping` | none | yes | end the rotation |
+//! | `Dropping` | another | yes | begin the next rotation |
+//! | any | | no | update the pods that are behind, or wait for them |
 //!
-//! The stages are those of [`Stage`]: wherever the change rests, nobody is refused. So it is never given up halfway, but by
-//! whoever takes the order back before it has begun.
+//! Every login succeeds in every [`Stage`], so a rotation can pause anywhere and never needs to be rolled back. Removing the
+//! annotation cancels it only before it has begun.
 
 use super::credentials::{client::shortcoming, secret::may_write};
 use crate::{
@@ -34,21 +34,21 @@ use crate::{
     },
 };
 
-/// What comes of an order, and of a change that is under way.
+/// The next action for a requested or running rotation.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Rotation {
-    /// There is neither.
+    /// No rotation is requested or running.
     None,
-    /// The Secret is written for the next stage.
+    /// Write the Secret for the next stage.
     Next(NextStage),
-    /// Somebody does not go by the Secret yet: why, for programs and as a sentence.
+    /// A pod does not match the Secret yet: a reason and a message.
     Waiting(Reason, String),
-    /// It is answered and taken off the Pipeline.
+    /// Answer the request, and remove its annotation.
     Answered(OrderAnswer),
 }
 
 impl Rotation {
-    /// What the Secret is to be written for.
+    /// The stage to write into the Secret.
     #[must_use]
     pub fn next(&self) -> Option<NextStage> {
         match self {
@@ -57,7 +57,7 @@ impl Rotation {
         }
     }
 
-    /// The answer, if the order can be answered now.
+    /// The answer to the request, if it is due.
     #[must_use]
     pub fn answer(self) -> Option<OrderAnswer> {
         match self {
@@ -66,7 +66,7 @@ impl Rotation {
         }
     }
 
-    /// Why the passwords are not as they will be, if so.
+    /// Why the rotation is not complete, if it is not.
     #[must_use]
     pub fn shortcoming(&self) -> Option<(Reason, String)> {
         match self {
@@ -81,7 +81,7 @@ impl Rotation {
     }
 }
 
-/// Reads the order of this moment, and looks how far the change is.
+/// Decides the next action from the annotation and the current stage.
 #[must_use]
 pub fn read(now: &GroupView<'_>) -> Rotation {
     let passwords = &now.desired.credentials.passwords.in_force;
@@ -114,7 +114,7 @@ pub fn read(now: &GroupView<'_>) -> Rotation {
     }
 }
 
-/// The answer to an order of which nothing was done yet, while none is followed.
+/// Refuses the current request, unless its rotation has already begun.
 #[must_use]
 pub fn refusal(now: &GroupView<'_>, why: &str) -> Option<OrderAnswer> {
     let order = now.observed.rotation.as_deref()?;
@@ -133,14 +133,14 @@ fn answer(order: &str, granted: bool, note: String) -> OrderAnswer {
     }
 }
 
-/// Whether there is an order, or a change that is not over.
+/// Whether a rotation is requested or unfinished, and the Secret may be written.
 fn is_on(now: &GroupView<'_>) -> bool {
     let passwords = &now.desired.credentials.passwords.in_force;
     let is_under_way = now.observed.rotation.is_some() || !passwords.are_at_rest();
     is_under_way && may_write(now)
 }
 
-/// What to tell servers so that everybody goes by the Secret.
+/// The commands that bring the servers' internal passwords in line with the Secret.
 #[must_use]
 pub fn steps(now: &GroupView<'_>) -> Vec<Step> {
     if !is_on(now) {
@@ -168,7 +168,7 @@ pub fn steps(now: &GroupView<'_>) -> Vec<Step> {
     told.collect()
 }
 
-/// The names of the pods that say that their files have other passwords than the Secret, while these are being changed.
+/// The names of the pods whose mounted files have other passwords than the Secret, during a rotation.
 pub fn with_former_files<'a>(now: &GroupView<'a>) -> impl Iterator<Item = &'a str> {
     let (passwords, is_on) = (&now.desired.credentials.passwords.in_force, is_on(now));
     let data = now.observed.data.iter();
@@ -181,8 +181,8 @@ pub fn with_former_files<'a>(now: &GroupView<'a>) -> impl Iterator<Item = &'a st
     all.map(|facts| facts.name.as_str())
 }
 
-/// Who does not go by the Secret yet, and what that waits for. Pods that are on no node have read nothing yet. Those that are
-/// deleted count until they are gone: their node may not have heard of that.
+/// The first pod that does not match the Secret yet, and why. Unscheduled pods have read nothing, and are ignored. Terminating
+/// pods count until they are gone, because their node may not know of the deletion.
 fn behind(now: &GroupView<'_>) -> Option<(Reason, String)> {
     let passwords = &now.desired.credentials.passwords.in_force;
     if !now.desired.credentials.passwords.changed.is_empty() {
@@ -231,13 +231,13 @@ fn behind(now: &GroupView<'_>) -> Option<(Reason, String)> {
 
 /// What a pod lacks.
 enum Lack {
-    /// It is silent.
+    /// It does not respond.
     Answer,
-    /// The kubelet has to renew its files, and somebody to read them.
+    /// The kubelet has yet to refresh its files, or the process to read them.
     Files,
-    /// It knows others, and is told.
+    /// Its server has outdated passwords, and gets a command.
     Order,
-    /// What cannot be told while it runs.
+    /// The named process cannot change passwords at run time.
     Restart(&'static str),
 }
 
@@ -284,7 +284,7 @@ fn has_read(pod: &DukePod, passwords: &Passwords) -> bool {
     report.is_none_or(|report| report.passwords == passwords.fingerprint_at_dukes())
 }
 
-/// Whether a server has to be told who may log in as one of the group's own users, or how it logs in at its master.
+/// Whether a server has outdated passwords for the internal users, or for logging in to its master.
 fn knows_others(report: &NodeReport, passwords: &Passwords) -> bool {
     let Some(logins) = &report.logins else {
         return false;

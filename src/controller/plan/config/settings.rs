@@ -1,7 +1,7 @@
-//! Brings running servers to the custom configuration, where they take it without a restart. Pure.
+//! Sets the directives and Duke options that can change without a restart. Pure.
 //!
-//! A value that a server refused is not sent again until it, or the server's process, changes; the
-//! refusal is in the condition `ConfigApplied`, and the file keeps the former value.
+//! A value that a server rejected is not sent again until the value or the server process changes. The condition `ConfigApplied`
+//! reports the rejection, and the configuration file keeps the previous value.
 
 use std::collections::BTreeMap;
 
@@ -25,11 +25,11 @@ use crate::{
 pub mod encryption;
 pub mod outcome;
 
-/// Compares what servers say with what is wanted.
+/// Compares the reported settings with the desired ones.
 #[must_use]
 pub fn settle(now: &GroupView<'_>, outcomes: &Outcomes) -> Settings {
     let mut settings = Settings::default();
-    // Whoever goes counts, too: its successor starts with the file that is there then.
+    // Terminating pods count too, because their successors start with whatever the file contains by then.
     for pod in &now.observed.data {
         let (Some(report), Some(_)) = (pod.answer.given(), pod.address()) else {
             continue;
@@ -48,7 +48,7 @@ pub fn settle(now: &GroupView<'_>, outcomes: &Outcomes) -> Settings {
             }
             let reported = report.config.get(directive);
             if reported.is_none() && default_value(directive) == Some(value) {
-                // What is usual wherever there is such a setting, and this server has none.
+                // The server lacks this directive, and only the default is asked for.
                 continue;
             }
             if tried.is_some() || reported.is_some_and(|it| is_applied(directive, value, it)) {

@@ -37,7 +37,7 @@ mod clients;
 /// Marks the configuration of a group whose memory the operator sizes. A group that ran under a limit without this line may
 /// hold more than the derived `maxmemory`, and is left alone until its spec has the `memory` section.
 const MANAGED: &str = "# The operator sizes this group's memory.\n";
-/// Marks the configuration of a group whose agents pace writes. It stands while an agent has yet to report.
+/// Marks the configuration of a group whose agents pace writes. It is kept while an agent has yet to report.
 const PACED: &str = "# The agents pace this group's writes.\n";
 /// The replication backlog that lets an archiver restart without a gap, in bytes.
 const ARCHIVE_BACKLOG: u64 = 64 << 20;
@@ -418,7 +418,7 @@ fn fits(usage: &Usage, max_memory: u64) -> bool {
     usage.dataset + backlog.min(max_memory / 8) <= max_memory
 }
 
-/// The blocker that the status has for this spec. It stands while no server can be asked.
+/// The blocker that the status records for this spec. It is kept while no server responds.
 fn recorded_blocker(now: &GroupView<'_>) -> Option<(Reason, String)> {
     // A restore has this reason for the present pods, which new ones have to replace.
     let conditions = now

@@ -4,7 +4,7 @@ use jiff::SignedDuration;
 
 use crate::api::resolved::Resolved;
 
-/// What plans need of `spec.backup`.
+/// What the planner needs from `spec.backup`.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(crate) struct Request {
     /// The store's location.

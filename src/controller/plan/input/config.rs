@@ -7,24 +7,24 @@ use super::{sizing, tls::DesiredTls};
 /// The configuration of servers and Dukes.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(crate) struct ConfigRequirements {
-    /// Directives for running data nodes, those that go back to their defaults because the spec no
-    /// longer names them included.
+    /// The directives for running servers. One that was removed from the spec appears with its
+    /// default value.
     pub(crate) live: BTreeMap<String, String>,
     /// The data servers' configuration file.
     pub(crate) file: ConfigFile,
     /// Sentinel settings for running Dukes.
     pub(crate) duke_settings: BTreeMap<String, String>,
-    /// What the spec asks of the servers' memory; none if the spec cannot be followed.
+    /// The spec's memory settings. `None` if the spec is invalid.
     pub(crate) sizing: Option<sizing::Request>,
-    /// How the group is to be encrypted; none for one that has nothing to do with TLS.
+    /// The desired TLS state. `None` if neither the spec nor any pod uses TLS.
     pub(crate) encryption: Option<DesiredTls>,
 }
 
-/// The file as the spec wants it.
+/// The configuration file that the spec asks for.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct ConfigFile {
     /// The text.
     pub text: String,
-    /// The names of the custom directives in it that running servers take.
+    /// The names of its custom directives that can change at run time, separated by spaces.
     pub live: String,
 }

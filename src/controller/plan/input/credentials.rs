@@ -14,13 +14,14 @@ use crate::{
 pub(crate) struct CredentialsRequirements {
     /// What is known of the system users' passwords.
     pub(crate) passwords: PasswordStatus,
-    /// Who may log in as an ordinary client; none if the spec cannot be followed.
+    /// The desired access for ordinary clients. `None` if the spec is invalid.
     pub(crate) clients: Option<Decision>,
-    /// The users of applications, by name.
+    /// The application users, by name.
     pub(crate) users: BTreeMap<String, UserDecision>,
-    /// Which passwords of both were written over.
+    /// The overwritten passwords of clients and users that are still valid.
     pub(crate) history: PasswordHistory,
-    /// Whether a Secret tells applications how to reach the group.
+    /// Whether to write the default binding Secret, which has the connection details for
+    /// applications.
     pub(crate) binding: bool,
     /// The Secrets of `spec.bindings`.
     pub(crate) bindings: Bindings,
@@ -29,13 +30,13 @@ pub(crate) struct CredentialsRequirements {
 /// What is known of the passwords.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct PasswordStatus {
-    /// Whether there are any: in the Secret, or in mind since it was there.
+    /// Whether the operator has them, from the Secret or from memory.
     pub is_known: bool,
-    /// Keys of the Secret that somebody has changed, and that are put back.
+    /// The Secret's keys that were changed externally, and that the operator restores.
     pub changed: Vec<&'static str>,
-    /// Keys of the Secret that somebody has changed, and of which nobody knows the former value.
+    /// The Secret's keys that were changed externally, and whose previous value is unknown.
     pub doubtful: Vec<&'static str>,
-    /// Those in force, and how far their change is.
+    /// The active passwords, with the stage of their rotation.
     pub in_force: Passwords,
 }
 

@@ -14,7 +14,7 @@ use crate::{
     controller::resolve::maintenance::patchable_image,
 };
 
-/// What an operator has for groups with `autoUpdate`.
+/// The updates that this operator offers to groups with `autoUpdate`.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(crate) struct Offer {
     /// Identifies the pod templates that it renders.

@@ -1,6 +1,6 @@
 //! The mode of a group, and what the operator may change in each mode.
 //!
-//! `update::selection` decides the mode before anything is planned. Each concern then asks [`Mode::allows`].
+//! `update::selection` decides the mode before anything is planned. Each stage then checks [`Mode::allows`].
 
 use duke_core::settings::HOSTNAMES;
 
@@ -22,7 +22,7 @@ pub(crate) enum Activity {
     Hibernating,
     /// It serves, but its spec is invalid or its Pipeline is being deleted.
     Halted,
-    /// The same for a group that follows.
+    /// It is a standby or is being restored, and is halted.
     HaltedFollowing,
 }
 
@@ -33,19 +33,19 @@ pub(crate) struct Mode {
     pub(crate) is_paused: bool,
 }
 
-/// Why a group is only served as it is.
+/// Why the operator keeps serving a group without applying its spec.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Halt<'a> {
-    /// Its spec cannot be followed, for these reasons.
+    /// Its spec is invalid, for these reasons.
     BadSpec(&'a str),
-    /// Its Pipeline was deleted, and another controller's finalizer keeps it. The text is a sentence.
+    /// Its Pipeline was deleted, but another controller's finalizer blocks that. The text is the status message.
     Deletion(&'a str),
     /// It has pods of a release that this operator cannot manage, and so gets only a status. The text has the remedy.
     UnsupportedPods(&'a str),
 }
 
 impl Halt<'_> {
-    /// The reasons, or the sentence.
+    /// The status message.
     #[must_use]
     pub fn message(&self) -> &str {
         match self {
@@ -55,7 +55,7 @@ impl Halt<'_> {
         }
     }
 
-    /// Why an order is not followed, a clause. It would be followed when that is over, which may be days later.
+    /// Why a user's request is refused, as a clause. Left pending, it could take effect unexpectedly days later.
     pub(crate) fn refusal(&self) -> String {
         match self {
             Self::BadSpec(errors) => format!("correct the spec first: {errors}"),

@@ -7,7 +7,7 @@ use crate::api::Pipeline;
 pub(crate) struct PodsRequirements {
     /// Set if the spec has no Dukes. The first stage of a plan then adds the borrowed pods to both numbers.
     pub(crate) one_pod: Option<OnePod>,
-    /// Whether a data pod that is stopped in order finds its data again when it is back.
+    /// Whether a data pod keeps its data across a clean restart.
     pub(crate) persists: bool,
     /// Which changes the operator may make, and how.
     pub(crate) lifecycle: crate::api::Lifecycle,

@@ -10,54 +10,53 @@ use crate::{
     render::tls::Bundle,
 };
 
-/// A certificate, and whom to trust besides.
+/// A usable certificate, with the CAs to trust.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Offer {
     /// The certificate with its key.
     pub certificate: Certificate,
-    /// The certificates of authorities, each by itself.
+    /// The CA certificates, one per entry.
     pub authorities: Vec<String>,
 }
 
-/// How a group is to be encrypted, and how it is.
+/// The desired and the current TLS state of a group.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct DesiredTls {
-    /// The certificate, or why there is none: for programs, and as a sentence with the remedy.
+    /// The desired certificate, or why there is none: a reason, and a message with the remedy.
     pub offer: Result<Offer, (Reason, String)>,
-    /// What is to be done soon so that the certificate does not run out.
+    /// A warning that the certificate expires soon, with the remedy.
     pub warning: Option<String>,
-    /// Whether clients show a certificate.
+    /// Whether clients must present a certificate.
     pub client_auth: ClientAuth,
-    /// How far the group is to rely on TLS.
+    /// The desired TLS mode.
     pub goal: Encryption,
-    /// What the pods have now.
+    /// The content of the Secret that pods mount now.
     pub present: Option<Bundle>,
-    /// Whether the certificate that they have is not valid any more.
+    /// Whether the mounted certificate has expired.
     pub has_expired: bool,
-    /// The same, or it will not be soon: then nobody is waited for who does not answer.
+    /// Whether it has expired or expires within a week. Pods that are neither responding nor Ready are then not waited for.
     pub is_urgent: bool,
     /// Whether the spec asks for TLS at all.
     pub is_asked_for: bool,
-    /// The uids of pods that can speak TLS: they have the volume.
+    /// The uids of the pods that mount the TLS volume.
     pub speaking: BTreeSet<String>,
 }
 
 impl DesiredTls {
-    /// Whether pods are to be made with the volume. Those of a group that serves clients only when there
-    /// is something in it, and for as long as anybody relies on it; those of a new group wait for it.
+    /// Whether new pods get the TLS volume. A group that has served clients gets it only once there is a certificate, and keeps
+    /// it while any connection relies on TLS. The pods of a new group get it at once, and wait for the certificate.
     #[must_use]
     pub fn belongs_in_pods(&self, has_served: bool) -> bool {
         if self.is_asked_for {
             let is_there = self.present.is_some() || self.offer.is_ok();
             return is_there || !self.speaking.is_empty() || !has_served;
         }
-        // Nobody can say that none relies on what is lost; a group that never served may never have had it.
+        // If the Secret is lost, pods may still rely on TLS. A group that never served may never have had the Secret.
         let present = self.present.as_ref();
         present.map_or(has_served, |bundle| bundle.encryption > Encryption::Offered)
     }
 
-    /// The same for a group whose spec is not followed: it goes on as it is, and gets no certificate but the next one of the
-    /// same authorities.
+    /// The TLS state for a halted group. It keeps its mode, and accepts a new certificate only from the CAs that it already trusts.
     #[must_use]
     pub fn kept(&self) -> Option<Self> {
         let present = self.present.clone()?;
@@ -82,7 +81,7 @@ impl DesiredTls {
         })
     }
 
-    /// The directives by which servers tell how they speak TLS.
+    /// The names of the directives that show a server's TLS state.
     #[must_use]
     pub fn directives(&self) -> Vec<String> {
         let bundle = self.present.clone().or_else(|| self.first(self.goal));
@@ -94,7 +93,7 @@ impl DesiredTls {
         names.map(|(name, _)| (*name).to_owned()).collect()
     }
 
-    /// What pods are given that have nothing, or have lost it.
+    /// The content for a mounted Secret that does not exist yet, or was lost.
     #[must_use]
     pub fn first(&self, encryption: Encryption) -> Option<Bundle> {
         let Offer {

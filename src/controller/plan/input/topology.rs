@@ -1,4 +1,4 @@
-//! What the servers' views say about a shard's place in its cluster. Pure.
+//! Derives a shard's place in its cluster from its servers' views of the cluster. Pure.
 
 use std::collections::BTreeSet;
 

@@ -1,5 +1,8 @@
-//! What the observation means, before anything is decided: who is master in the Dukes' eyes, and
-//! whether a majority of them can speak. Pure.
+//! Interprets an observation before any decision is made: which server the Dukes regard as master, and whether a majority of them
+//! can vote. Pure.
+//!
+//! All stages read the group through one [`GroupView`], so they agree on these facts. A Duke *remembers* the group if it has
+//! election state. A new Duke has none until it recovers that from the others, or is bootstrapped.
 
 use std::net::{IpAddr, SocketAddr};
 
@@ -30,37 +33,37 @@ use crate::{
 mod confirmation;
 mod dukeless;
 
-/// A master as the Dukes know it.
+/// The master that the Dukes report.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct AgreedMaster {
     /// Its address.
     pub address: SocketAddr,
-    /// The generation of the group.
+    /// The group's generation, which counts its bootstraps.
     pub generation: u64,
-    /// The epoch in which it was made master.
+    /// The epoch in which it was promoted.
     pub epoch: u64,
 }
 
-/// The meaning of one observation.
+/// The desired and the observed state of a group, with the facts that follow from them.
 #[derive(Clone, Debug)]
 pub struct GroupView<'a> {
-    /// What is wanted.
+    /// The desired state.
     pub desired: &'a Requirements,
-    /// What was seen.
+    /// The observed state.
     pub observed: &'a Observation,
-    /// What a Duke says that holds the newest list of Dukes, remembers the group and knows most of it. Of two lists with
-    /// one number the one that is in force, or could sooner be.
+    /// The report of the Duke with election state that holds the newest membership list. Between two lists with the same number,
+    /// the active one wins, and then the one with more holders.
     pub newest: Option<&'a DukeReport>,
-    /// The number of Dukes of which a majority counts: what they were told, or what is wanted.
+    /// The number of Dukes from which a majority is computed: that of the newest list, or else the desired number.
     pub size: u32,
-    /// The master of the highest generation and epoch that may be believed.
+    /// The master with the highest credible generation and epoch.
     pub agreed: Option<AgreedMaster>,
     /// Its pod, if that is still at its address.
     pub master: Option<&'a DataPod>,
 }
 
 impl<'a> GroupView<'a> {
-    /// Reads an observation.
+    /// Interprets an observation.
     #[must_use]
     pub fn of(desired: &'a Requirements, observed: &'a Observation) -> Self {
         let is_managed = !is_following(desired, observed);
@@ -207,7 +210,7 @@ impl<'a> GroupView<'a> {
             .filter_map(|duke| Some((duke, duke.answer.given()?)))
     }
 
-    /// The Dukes that answered and remember the group. One that was replaced may run on, and hears of no later master: it has no say.
+    /// The Dukes that answered and have election state. A replaced Duke is excluded: it may still run, but learns of no later master.
     pub fn remembering(&self) -> impl Iterator<Item = (&'a DukePod, &'a DukeReport)> + use<'a> {
         let newest = self.newest;
         let belongs = move |report: &DukeReport| {
@@ -217,8 +220,8 @@ impl<'a> GroupView<'a> {
             .filter(move |(_, report)| report.memory && belongs(report))
     }
 
-    /// Whether a Duke is to be kept up to date. One that is deleted is, if it does not go and still belongs to the group: its kubelet
-    /// may be dead, and it the only one that can replace a master.
+    /// Whether a Duke should be kept up to date. That includes a listed Duke that is stuck terminating: its kubelet may be dead,
+    /// and it may be the only Duke that can replace a master.
     #[must_use]
     pub fn is_in_office(&self, pod: &DukePod, report: &DukeReport) -> bool {
         !pod.facts.terminating || self.lingers(pod, report)
@@ -231,16 +234,16 @@ impl<'a> GroupView<'a> {
         is_listed && pod.facts.is_overdue(self.observed.time)
     }
 
-    /// Whether a majority of the Dukes answers and remembers: only they decide then.
+    /// Whether a majority of the Dukes responds and has election state. Only then can they elect a master.
     #[must_use]
     pub fn has_majority(&self) -> bool {
         self.electing() >= self.majority()
     }
 
-    /// How many Dukes remember the group and may elect by its newest list, or agree on that. Whoever holds another one of
-    /// its number is lost for both. Of two Dukes one that remembers tells the other one.
+    /// How many Dukes have election state and can vote under the newest list, or can still accept it. A Duke that holds a
+    /// different list with the same number can do neither. In a group of two, one Duke with state can restore the other's.
     fn electing(&self) -> usize {
-        // Dukes that have missed a seeding may hold its list, but vote by it only when another one has told them its master.
+        // Dukes that missed a bootstrap may hold its list, but vote under it only after another Duke has sent them its master.
         let is_begun = |newest: &&DukeReport| {
             self.remembering()
                 .any(|(_, it)| it.generation >= newest.version.generation)
@@ -260,15 +263,15 @@ impl<'a> GroupView<'a> {
         old.len() + usize::from(learns && new.len() == 1)
     }
 
-    /// Whether a majority with memory may exist: Dukes that run but do not answer count as if they
-    /// remembered, because they may be voting behind a cut cable.
+    /// Whether a majority with election state may exist. Running Dukes that do not respond are counted, because they may be
+    /// voting behind a partition.
     #[must_use]
     pub fn may_have_majority(&self) -> bool {
         let voting = self.silent().filter(|duke| !self.is_stranger(duke));
         self.electing() + voting.count() >= self.majority()
     }
 
-    /// Whether a Duke ends whenever it starts, and is on none of the lists of Dukes that others hold: it votes with none of them.
+    /// Whether a Duke is crash-looping and on no other Duke's membership list, so that it cannot take part in any vote.
     fn is_stranger(&self, duke: &DukePod) -> bool {
         let names_it = |report: &DukeReport| {
             let former = report.former.iter().flat_map(|(_, members)| members);
@@ -284,14 +287,14 @@ impl<'a> GroupView<'a> {
         self.observed.dukes.iter().filter(|duke| is_silent(duke))
     }
 
-    /// Whether the group was never seeded, and has copied no data from elsewhere.
+    /// Whether the group was never bootstrapped, and has copied no data from elsewhere.
     #[must_use]
     pub fn is_fresh(&self) -> bool {
         self.stage().is_none() && self.generation() == 0 && self.remembering().next().is_none()
     }
 
-    /// Whether the group can get no master before other Dukes run: too few answer, and none that there is can remember
-    /// anything, or will say so, because it ends whenever it starts.
+    /// Whether a bootstrap needs different Dukes: too few respond, and each existing one has no election state, has never run or
+    /// is crash-looping.
     #[must_use]
     pub fn cannot_be_seeded(&self) -> bool {
         let is_blank = |duke: &DukePod| match (duke.answer.given(), duke.facts.main) {
@@ -305,10 +308,10 @@ impl<'a> GroupView<'a> {
         !dukes.is_empty() && dukes.iter().all(is_blank) && are_few
     }
 
-    /// The highest generation known to anyone.
+    /// The highest generation in the status or in any Duke's report.
     #[must_use]
     pub fn generation(&self) -> u64 {
-        // Earlier versions of the operator gave the field another name. Each generation has begun an epoch.
+        // Earlier operator versions used another field name. Each generation starts an epoch, so the epoch is an upper bound.
         let recorded = positive(
             self.observed
                 .status
@@ -322,7 +325,7 @@ impl<'a> GroupView<'a> {
             .max(recorded)
     }
 
-    /// The highest epoch known to anyone.
+    /// The highest epoch in the status or in any Duke's report.
     #[must_use]
     pub fn epoch(&self) -> u64 {
         let recorded = positive(self.observed.status.epoch);
@@ -340,7 +343,7 @@ impl<'a> GroupView<'a> {
             .any(|(_, report)| report.is_failing_over())
     }
 
-    /// Whether that is the planned move of a master that lives: no Duke misses it, and its server is the process of record.
+    /// Whether the running master change is a switchover: no Duke considers the master down, and its server is the recorded process.
     #[must_use]
     pub fn is_moving_master(&self) -> bool {
         let is_of_record = |pod: &DataPod| {
@@ -355,7 +358,7 @@ impl<'a> GroupView<'a> {
         self.is_failing_over() && !is_missed && self.master.is_some_and(is_of_record)
     }
 
-    /// Whether the Dukes are replacing a lost master, as far as they say: otherwise some say why they cannot.
+    /// Whether the Dukes are replacing a lost master: one leads a failover, or none reports a reason why it cannot.
     #[must_use]
     pub fn is_replacing_master(&self) -> bool {
         let mut reports = self.remembering().map(|(_, report)| report);
@@ -365,7 +368,7 @@ impl<'a> GroupView<'a> {
                 .all(|(_, report)| report.reason.is_empty())
     }
 
-    /// Whether a majority of the Dukes holds the master for dead.
+    /// Whether a majority of the Dukes considers the master down.
     #[must_use]
     pub fn master_is_down(&self) -> bool {
         let reports = self.remembering().map(|(_, report)| report);
@@ -380,14 +383,14 @@ impl<'a> GroupView<'a> {
         reports.filter(move |report| report.master == agreed)
     }
 
-    /// How many those are.
+    /// The number of [`Self::agreeing_reports`].
     #[must_use]
     pub fn agreeing(&self) -> usize {
         self.agreeing_reports().count()
     }
 
-    /// How many data pods the live StatefulSet is to have. If somebody deleted it, as many as there are: the one that is
-    /// made in its place takes them over, and must let none of them go unasked.
+    /// The replica count of the live StatefulSet. If that was deleted, the count covers all existing pods, so that its
+    /// replacement adopts them and removes none without the usual checks.
     #[must_use]
     pub fn live_data(&self) -> Option<u16> {
         let live = self.observed.stateful_set(&self.desired.names);
@@ -403,15 +406,15 @@ impl<'a> GroupView<'a> {
         replicas.or_else(|| ordinals.max().map(|last| last.saturating_add(1)))
     }
 
-    /// Below which ordinal pods and volumes may hold the group's data: one that is to leave may have the only copy.
+    /// The ordinal below which pods and volumes may hold the group's data. A pod that is to be scaled away may have the only copy.
     #[must_use]
     pub fn holders_end(&self) -> u16 {
         let live = self.live_data().unwrap_or_default();
         live.max(self.desired.data)
     }
 
-    /// The class that holds now. For the default, who is to be scaled away counts until it may leave: it may have more than those
-    /// who stay. A group of one pod is fenced while its Duke has a second copy to promote.
+    /// The durability class that applies now. For the default class, a pod that is to be scaled away counts until it may leave,
+    /// because it may have more data than the others. A group of one pod is fenced while its Duke has a second copy to promote.
     #[must_use]
     pub fn durability(&self) -> Durability {
         if !self.desired.master.has_default_durability {
@@ -423,7 +426,7 @@ impl<'a> GroupView<'a> {
         }
     }
 
-    /// Whether the agreed master's server says that it is master.
+    /// Whether the agreed master's server reports the role master.
     #[must_use]
     pub fn master_answers(&self) -> bool {
         self.master.is_some_and(DataPod::answers_as_master)
@@ -438,7 +441,7 @@ impl<'a> GroupView<'a> {
             .filter(move |pod| pod.facts.is_living() && Some(pod.facts.uid.as_str()) != master)
     }
 
-    /// Why a data pod may never have the master's data: servers read what older ones of their kind write.
+    /// Why a data pod may be unable to sync: a server cannot be relied on to read the RDB format of a newer or different server.
     #[must_use]
     pub fn why_unreadable(&self, pod: &DataPod) -> Option<String> {
         let server = pod.answer.given()?;
@@ -453,7 +456,7 @@ impl<'a> GroupView<'a> {
         })
     }
 
-    /// Whether a data pod says that it follows the agreed master, or the mover, with nothing left to copy.
+    /// Whether a data pod reports that it is fully synced with the agreed master, or with the mover.
     #[must_use]
     pub fn says_in_sync(&self, pod: &DataPod) -> bool {
         let master = if self.is_following() {
@@ -469,14 +472,14 @@ impl<'a> GroupView<'a> {
             .is_some_and(|report| report.is_in_sync_with(master))
     }
 
-    /// Whether it hears that master, too. One that is cut off from it says for a minute that it is in sync.
+    /// Whether a pod is in sync and has recently heard from its master. A partitioned replica reports being in sync for another minute.
     #[must_use]
     pub fn keeps_up(&self, pod: &DataPod) -> bool {
         let is_silent = pod.answer.given().is_some_and(NodeReport::is_link_silent);
         self.says_in_sync(pod) && !is_silent
     }
 
-    /// How many Dukes find a data pod like this.
+    /// How many of the agreeing Dukes see a data pod in a state that matches `is_like`.
     #[must_use]
     pub fn how_many_find(&self, pod: &DataPod, is_like: impl Fn(&KnownNode) -> bool) -> usize {
         let is_it = |server: &KnownNode| Some(server.address) == pod.address() && is_like(server);
@@ -486,7 +489,7 @@ impl<'a> GroupView<'a> {
             .count()
     }
 
-    /// Whether a majority of them does.
+    /// Whether a majority of the Dukes sees a data pod in a state that matches `is_like`.
     #[must_use]
     pub fn most_find(&self, pod: &DataPod, is_like: impl Fn(&KnownNode) -> bool) -> bool {
         self.how_many_find(pod, is_like) >= self.majority()
@@ -527,7 +530,7 @@ pub fn majority(size: u32) -> usize {
     usize::try_from(size / 2 + 1).unwrap_or(usize::MAX)
 }
 
-/// A count from the API, where nothing and nonsense are nothing.
+/// Converts a count from the API. A missing or negative value becomes 0.
 #[must_use]
 pub fn positive(number: Option<i64>) -> u64 {
     number
@@ -539,7 +542,7 @@ fn reports(observed: &Observation) -> impl Iterator<Item = &DukeReport> {
     observed.dukes.iter().filter_map(|duke| duke.answer.given())
 }
 
-/// How many Dukes there are of which a majority is needed.
+/// The number of Dukes that may vote under this report's list.
 fn electors(newest: &DukeReport) -> u32 {
     let all = [newest.electors.len(), newest.members.len()];
     let count = all.into_iter().find(|count| *count > 0).unwrap_or(0);
@@ -557,7 +560,7 @@ fn newest(observed: &Observation) -> Option<&DukeReport> {
     })
 }
 
-/// Running with an address, and yet without an answer.
+/// Whether a Duke has started and has an address, but did not answer.
 fn is_silent(duke: &DukePod) -> bool {
     duke.facts.phase != Phase::Pending && duke.facts.ip.is_some() && {
         match duke.answer {
@@ -567,14 +570,14 @@ fn is_silent(duke: &DukePod) -> bool {
     }
 }
 
-/// The pod at a master's address, unless it is another one than was made master there: addresses are given anew.
+/// The pod at a master's address, unless it is not the pod that was promoted there. Addresses are reused.
 fn pod_of(observed: &Observation, master: AgreedMaster) -> Option<&DataPod> {
     let (pod, status) = (observed.data_at(master.address.ip())?, &observed.status);
     let address = master.address.to_string();
     let last = status.last_master.as_ref();
     let last =
         last.filter(|last| last.address == address && positive(status.epoch) == master.epoch);
-    // A status that has not heard of the last failover still knows whose the address was.
+    // A status that missed the last failover still shows which pod had the address.
     let mut nodes = status.data_nodes.iter();
     let server = nodes.find(|server| server.address == address);
     let recorded = last.map(|last| &last.pod).or_else(|| Some(&server?.pod));
@@ -585,8 +588,9 @@ fn pod_of(observed: &Observation, master: AgreedMaster) -> Option<&DataPod> {
     (pod.answers_as_master() || !is_another).then_some(pod)
 }
 
-/// The newest claim, unless it is older than what is on record and only a minority makes it: such
-/// a Duke has slept through a failover. Dukes that are off the list hear of none, and are no majority however many they are.
+/// The master with the highest generation and epoch among the Dukes' reports. A report older than the status needs a majority,
+/// because a single Duke may have missed a failover. Unlisted Dukes learn of no failover, so they do not count towards that
+/// majority.
 fn agreed(observed: &Observation, list: Option<&DukeReport>, size: u32) -> Option<AgreedMaster> {
     let newest = reports(observed)
         .filter(|report| report.memory)

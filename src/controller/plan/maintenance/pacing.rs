@@ -1,7 +1,7 @@
 //! Decides which group may start its automatic update. Pure.
 //!
-//! The groups' statuses say who holds a slot. A slot that was just granted is in no status yet, so it is kept as a claim on
-//! the group's `resourceVersion`. The status write is conditional on that version: once the cache shows another one, the
+//! The groups' statuses record which of them hold a slot. A slot that was just granted is in no status yet, so it is kept as a
+//! claim on the group's `resourceVersion`. The status write is conditional on that version: once the cache shows another one, the
 //! write has either succeeded or never will.
 
 use kube::ResourceExt as _;

@@ -1,10 +1,10 @@
-//! Has kubelets bring a changed Secret to the pods that mount it now, and not within the next minute or two. Pure.
+//! Makes kubelets refresh a changed Secret or ConfigMap in running pods at once, instead of within a minute or two. Pure.
 //!
-//! A kubelet renews the files of a pod whenever the pod changes. So the time of the request is written at the pod.
+//! A kubelet refreshes a pod's mounted files whenever the pod changes, so the operator annotates the pod with the current time.
 //!
-//! Every pod that runs is asked for twice when a Secret that pods mount was written: nobody tells of all that is in it, and
-//! the first request may come too early. A pod that says that it has former passwords or another certificate is asked for
-//! again and again, for as long as kubelets may take by themselves.
+//! After a mounted file is written, every running pod gets two requests: pods do not report all of the content, and the first
+//! request may come too early. A pod that still reports outdated content gets further requests, for as long as a kubelet can take
+//! by itself.
 
 use std::collections::BTreeSet;
 
@@ -32,14 +32,14 @@ use crate::{
     },
 };
 
-/// How long kubelets are given to hear of a Secret. One that is asked before that writes the old files again.
+/// How long kubelets get to see the changed object. An earlier request would only rewrite the old files.
 const NEWS: SignedDuration = SignedDuration::from_millis(300);
-/// From one request for a pod to the next.
+/// The pause between two requests for a pod.
 const AGAIN: SignedDuration = SignedDuration::from_secs(10);
-/// Within this time kubelets renew all files without being asked. Who is behind for longer has another trouble.
+/// Kubelets refresh all files by themselves within this time. A pod that is behind for longer has another problem.
 const UNASKED: SignedDuration = SignedDuration::from_mins(2);
 
-/// The requests that are due; `changes` are the writes of this very plan.
+/// The requests that are due. `changes` are the writes of the same plan.
 #[must_use]
 pub fn steps(now: &GroupView<'_>, changes: &Changes, state: &mut ObjectsState) -> Vec<Step> {
     let time = now.observed.time;

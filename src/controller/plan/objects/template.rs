@@ -1,13 +1,12 @@
-//! Keeps pod templates as they were rendered until the user asks for other pods. Pure.
+//! Pins pod templates, so that an operator upgrade restarts no pod. Pure.
 //!
-//! Every version of the operator may render pods otherwise: other default images, another probe.
-//! An upgrade must roll nobody by itself. So a StatefulSet and a Deployment carry, as annotations,
-//! the template that was rendered for them and the hash of what the user had asked for then. While
-//! that is what the user asks for now, this very template is applied again, so that what others
-//! have changed in it is still put right, and all else of the object is as rendered now.
+//! A new operator version may render pods differently, for example with other default images or probes. Each StatefulSet and
+//! Deployment therefore carries two annotations: the template that was rendered for it, and a hash of the spec fields behind that
+//! template. While the hash matches the spec, the stored template is applied again. That still repairs external changes to it,
+//! and the rest of the object follows the current rendering.
 //!
-//! Objects of a version without these annotations keep the template that they have, unless their
-//! Pipeline was changed since it was looked at last.
+//! An object from a version without these annotations keeps its live template, unless the Pipeline has changed since its last
+//! reconcile.
 
 use std::sync::Arc;
 
@@ -30,9 +29,8 @@ use crate::{
     render::hash,
 };
 
-/// Puts the templates that stay in force into the objects as they were drawn; says which kinds of
-/// objects have a newer one waiting.
-/// If an automatic update `renews` the templates, it only reports the kinds.
+/// Puts the pinned templates into the rendered objects, and returns the kinds for which a newer template is available. If an
+/// automatic update `renews` the templates, it only reports the kinds.
 pub fn keep(renews: bool, objects: &mut [Object], observed: &Observation) -> Vec<Kind> {
     let mut behind = Vec::new();
     for object in &mut *objects {
@@ -106,23 +104,22 @@ pub(super) fn restore(desired: &mut Object, live: &Object) {
     set(desired, Some(kept), text);
 }
 
-/// The order to restart pods that an object's template follows, as it was written.
+/// The restart request in an object's template.
 pub(super) fn restarted_at(object: &Object) -> Option<&str> {
     let annotations = template(object)?.metadata.as_ref()?.annotations.as_ref()?;
     annotations.get(RESTARTED_AT).map(String::as_str)
 }
 
-/// What the user asked of the pods when an object's template was rendered.
+/// The hash of the spec fields from which an object's template was rendered.
 fn made_for(object: &Object) -> Option<&str> {
     annotation(object, MADE_FOR)
 }
 
-/// The template that is in force.
+/// The pinned template of a live object.
 enum InForce {
-    /// As it was rendered.
+    /// The rendered template, from the annotation.
     Rendered(PodTemplateSpec),
-    /// As it stands, with what the API server and others have added: nobody wrote down how it was
-    /// rendered.
+    /// The live template, including what the API server and others added, because the object has no annotation.
     Found(PodTemplateSpec),
 }
 
@@ -164,7 +161,7 @@ fn set(object: &mut Object, kept: Option<PodTemplateSpec>, text: String) {
     }
 }
 
-/// The template of an object whose pods we make from one.
+/// The pod template of a Deployment or StatefulSet.
 fn template(object: &Object) -> Option<&PodTemplateSpec> {
     let of_dukes = object.downcast::<Deployment>().map(|it| &it.spec.template);
     of_dukes.or_else(|| Some(&object.downcast::<StatefulSet>()?.spec.template))

@@ -1,13 +1,14 @@
-//! Whether a data pod may be taken away now: the one gate for everything that does so. Pure.
+//! Decides whether a data pod may be removed now. Pure.
 //!
-//! A roll, the replacement of a stuck pod, scaling in and the disruption budget all ask here. A
-//! pod may go when the data is safe without it: everybody who stays is there, known to the Dukes,
-//! past its first copy and in sync; the master answers, and a majority of the Dukes names it; no
-//! failover runs; and nobody else is down or leaving, so that one pod is away at a time. All of it
-//! is what pods and Dukes answer now, nothing is remembered.
+//! Rolling updates, the replacement of stuck pods, scale-downs and the PDB all depend on these checks, so that none of them gives
+//! up the last or newest copy of the data. A pod may go if all of these hold:
 //!
-//! A pod whose server never ran has nothing to lose. A pod whose server ran once may hold data, in
-//! memory or in its directory, whatever has become of it since.
+//! - Every remaining pod exists, is known to the Dukes, and is in sync.
+//! - The master responds, a majority of the Dukes names it, and no failover is running.
+//! - No other pod is down or terminating, so only one pod is away at a time.
+//!
+//! The checks use only the current observation. A pod whose server never ran has nothing to lose. Any other pod may hold data, in
+//! memory or in its data directory, whatever state it is in now.
 
 use std::slice;
 
@@ -32,10 +33,10 @@ use crate::{
 
 pub(crate) mod shutdown;
 
-/// Why the only pod of a group is not evicted when nothing of its data stays.
+/// Why a group's only pod may not be evicted if its data would be lost.
 const ONLY_COPY: &str = "this pod has the only copy of the data and would lose it on eviction; set \
      spec.pipeline.replicas to 2 to allow eviction, or delete the pod to discard the data";
-/// How many seconds the only server of a group has to save its data: nobody knows how long it takes, and it stops when it is done.
+/// The grace period, in seconds, for a group's only server. The time to save is unknown, and the server exits once it is done.
 const TIME_TO_SAVE: u32 = 3_600;
 /// Why the only pod of a group is not evicted when it would be killed before its data is on its volume.
 const SAVES_SLOWLY: &str = "the only pod would be killed before it has saved its data; free space on its volume \
@@ -52,10 +53,10 @@ pub(in crate::controller::plan) const CAUSED_BY_PODS: [&str; 5] = [
 /// Why the pod of a group without Dukes is not evicted yet.
 const AWAITS_REPLICA: &str = "the only pod can be evicted once a replica is in sync; the operator adds one when the \
      pod's node is cordoned";
-/// The same if the operator cannot see a drain.
+/// Replaces [`AWAITS_REPLICA`] if the operator cannot see a drain.
 const DRAIN_UNSEEN: &str = "this pod has the only copy of the data, and the operator may not read Nodes; cordon \
      the node, then move the pod with kubectl pipeline restart";
-/// The same in a paused group.
+/// Replaces [`AWAITS_REPLICA`] in a paused group.
 const ONLY_COPY_PAUSED: &str = "this pod has the only copy of the data; remove spec.paused, so that the \
      operator can add a replica for the drain";
 /// The longest restart back-off that an update of one pod waits for. The kubelet exceeds it after five crashes in a row.
@@ -85,7 +86,7 @@ pub fn may_lose(now: &GroupView<'_>, pod: &DataPod) -> Result<(), String> {
     let has_no_copy = !pod.facts.ready && gets_none && !now.says_in_sync(pod);
     let is_no_copy = is_down(pod) || has_no_copy;
     if is_no_copy && !is_master(now, pod) && now.desired.data > 1 {
-        // Once it is back it takes over what the master has, as its successor does.
+        // After a restart it would copy the master's data anyway, as its successor does.
         return the_dukes_hold(now);
     }
     if now.desired.data == 1 && now.observed.data.len() == 1 {
@@ -101,10 +102,10 @@ pub fn may_lose(now: &GroupView<'_>, pod: &DataPod) -> Result<(), String> {
     Ok(())
 }
 
-/// How a pod is replaced that [`may_lose`] lets go.
+/// How to remove a pod that [`may_lose`] has cleared.
 ///
-/// Somebody who drains a node may take another pod at the same moment: the budget lets one of us wait. That is not
-/// asked where nobody else can take one: while the budget is closed, and while this pod is not ready, which uses it up.
+/// A node drain may take another pod at the same moment, so an eviction lets the PDB serialise the two. A plain deletion is used
+/// if no drain can take one: the PDB is closed, or this pod is unready and so uses up the budget.
 pub(crate) fn removal(now: &GroupView<'_>, pod: &DataPod) -> Removal {
     if !is_alone(now) && pod.facts.ready && may_be_evicted(now).is_ok() {
         return Removal::Eviction;
@@ -115,7 +116,7 @@ pub(crate) fn removal(now: &GroupView<'_>, pod: &DataPod) -> Removal {
     }
 }
 
-/// Whether the pod of an ordinal may leave for good now, and its volume with it.
+/// Whether the pod of an ordinal may be removed permanently now, together with its volume.
 ///
 /// # Errors
 /// Why it has to stay, as a sentence for the status.
@@ -184,10 +185,10 @@ fn replicas_for_writes(now: &GroupView<'_>) -> usize {
         .unwrap_or(0)
 }
 
-/// Whether the master may be moved away from its pod, so that the pod can go afterwards.
+/// Whether a switchover may move the master off its pod, so that the pod can be removed afterwards.
 ///
 /// # Errors
-/// Why it has to stay where it is, as a sentence for the status.
+/// Why the master has to stay, as a sentence for the status.
 pub fn may_hand_over(now: &GroupView<'_>, master: &DataPod) -> Result<(), String> {
     nobody_else_leaves(now, Some(master))?;
     if frees_room(now) == Some(master.ordinal) {
@@ -203,24 +204,23 @@ pub fn may_hand_over(now: &GroupView<'_>, master: &DataPod) -> Result<(), String
     each_who_stays(now, Some(master), holds)
 }
 
-/// Whether the master may be moved to a pod, whatever becomes of the others.
+/// Whether a pod may become master in a switchover, regardless of the other replicas.
 ///
 /// # Errors
-/// Why not, as a sentence for people.
+/// Why not, as a sentence for the status.
 pub fn may_take_over(now: &GroupView<'_>, pod: &DataPod) -> Result<(), String> {
     the_dukes_hold(now)?;
     shard::may_disrupt(now, now.master)?;
     holds(now, pod)
 }
 
-/// Whether somebody else than us, who drains a node, may take one data pod away now.
+/// Whether a node drain may evict one data pod now.
 ///
-/// The kubelet's readiness, which says "in sync", is what the disruption controller counts. This
-/// adds what no pod knows of itself. A pod that is not ready closes nothing: the rest may be fine
-/// without it, and it is the one that has to be evictable.
+/// Kubernetes' disruption controller counts Ready pods, and readiness means being in sync. This check adds what no pod knows by
+/// itself. An unready pod does not close the PDB: the others may be fine without it, and it must stay evictable.
 ///
 /// # Errors
-/// Why nobody may: a sentence for the budget's annotation, the same for as long as it is closed.
+/// The reason against it, as a sentence for the PDB's annotation. It stays the same while the PDB is closed.
 pub fn may_be_evicted(now: &GroupView<'_>) -> Result<(), &'static str> {
     let keeps_data = |pod: &DataPod| now.desired.pods.persists && !is_volume_leaving(now, pod);
     let is_only_one = is_alone(now);
@@ -257,7 +257,7 @@ pub fn may_be_evicted(now: &GroupView<'_>) -> Result<(), &'static str> {
         let counts = pod.facts.ready && !pod.facts.terminating;
         counts && !is_master(now, pod) && !now.keeps_up(pod)
     };
-    // The roll counts on its server while it takes other pods.
+    // The rolling update relies on this server's copy while it replaces other pods.
     let is_relied_on = |pod: &DataPod| waits_for_its_sidecar(now, pod);
     if the_dukes_hold(now).is_err()
         || shard::may_disrupt(now, None).is_err()
@@ -283,7 +283,7 @@ fn survives_restart(
     Ok(())
 }
 
-/// Whether everybody who stays when fewer are wanted has all data, the master among them or not.
+/// Whether every pod that remains after a scale-down has all the data, wherever the master is.
 ///
 /// # Errors
 /// Why not, as a sentence for the status.
@@ -314,7 +314,7 @@ fn the_source_holds(now: &GroupView<'_>) -> Result<(), String> {
     }
 }
 
-/// Whether a pod's server is down, so that all it has is on a volume that stays.
+/// Whether a pod's server is down, so that all of its data is on a volume that outlives the pod.
 fn rests_on_its_volume(pod: &DataPod) -> bool {
     is_down(pod) && pod.facts.claim.is_some()
 }
@@ -332,12 +332,12 @@ fn waits_for_replica(now: &GroupView<'_>) -> bool {
     one_pod.is_some_and(|it| it.waits_for_replica)
 }
 
-/// Whether nobody else has a pod's data. There may be one pod still where more are wanted.
+/// Whether the group has only one data pod, including when more are desired but not created yet.
 fn is_alone(now: &GroupView<'_>) -> bool {
     now.desired.data == 1 || now.live_data() == Some(1)
 }
 
-/// Whether a pod's server saves its data when it is stopped, for all that it says: it may not have what the spec asks for.
+/// Whether a pod's server saves its data at shutdown, going by its report. It may not have applied the spec yet.
 fn saves(pod: &DataPod) -> bool {
     let saves = |report: &NodeReport| {
         report.last_save == LastSave::Logged
@@ -356,8 +356,7 @@ fn has_keys(pod: &DataPod) -> bool {
     pod.answer.given().is_some_and(|report| report.keys > 0)
 }
 
-/// Whether a pod that is evicted might be killed before its data is on its volume. Its agent leaves the server a third of the
-/// time.
+/// Whether an evicted pod might be killed before it has saved its data. Its agent leaves the server a third of the grace period.
 fn is_killed_before_it_has_saved(pod: &DataPod) -> bool {
     match pod.answer.given().map(|report| report.last_save) {
         None | Some(LastSave::Logged | LastSave::Snapshot(None)) => false,
@@ -366,13 +365,13 @@ fn is_killed_before_it_has_saved(pod: &DataPod) -> bool {
     }
 }
 
-/// Whether a pod's volume goes with it.
+/// Whether a pod's PVC is being deleted, and will disappear with the pod.
 fn is_volume_leaving(now: &GroupView<'_>, pod: &DataPod) -> bool {
     let claim = now.observed.claims.get(&pod.ordinal);
     pod.facts.claim.is_some() && claim.is_some_and(|claim| claim.leaving)
 }
 
-/// Whether a pod was never in sync: all that were are of record.
+/// Whether a pod has never been in sync. The status records all pods that have.
 fn is_newcomer(now: &GroupView<'_>, pod: &DataPod) -> bool {
     let recorded = &now.observed.status.data_nodes;
     let is_recorded = recorded.iter().any(|server| server.uid == pod.facts.uid);
@@ -404,14 +403,14 @@ fn is_unused(now: &GroupView<'_>, ordinal: u16, pod: Option<&DataPod>) -> bool {
     ordinal >= now.desired.data && is_new && has_no_data
 }
 
-/// Whether a pod's server ran and does not any more.
+/// Whether a pod's server has run and is now stopped.
 fn is_down(pod: &DataPod) -> bool {
     let is_silent = !pod.facts.ready && pod.answer.given().is_none();
     is_silent && pod.facts.main == MainContainer::Stopped
 }
 
-/// Whether only a sidecar keeps a pod from being ready, and the roll is yet to replace it. One of the wanted revision stops the
-/// roll instead: the next pods would be out of their Services, too.
+/// Whether only a sidecar keeps an outdated pod from being Ready. The same fault in a pod of the desired revision stops the
+/// rolling update instead, because the next pods would drop out of their Services too.
 fn waits_for_its_sidecar(now: &GroupView<'_>, pod: &DataPod) -> bool {
     let live = now.observed.stateful_set(&now.desired.names);
     let is_old = live
@@ -420,11 +419,10 @@ fn waits_for_its_sidecar(now: &GroupView<'_>, pod: &DataPod) -> bool {
     is_old && pod.facts.hindrance == Some(Hindrance::Sidecar) && pod.facts.is_living()
 }
 
-/// Whether there is nothing in a pod that could be lost with it.
+/// Whether a pod holds no data that could be lost with it.
 ///
-/// Before a group's first master there is no data: servers start as replicas of nothing, and take
-/// no writes. Later nobody has any who was never in sync: such a pod is not of record, as all are that
-/// were, and only the operator makes pods known to the Dukes.
+/// Before a group's first master there is no data: servers start as replicas without a master, and accept no writes. Later, a pod
+/// that was never in sync has none. The status records every pod that was, and only the operator makes pods known to the Dukes.
 fn has_nothing(now: &GroupView<'_>, pod: &DataPod) -> bool {
     if pod.facts.role.is_some() || is_master(now, pod) {
         return false;
@@ -442,7 +440,7 @@ fn has_nothing(now: &GroupView<'_>, pod: &DataPod) -> bool {
             .is_none_or(|report| report.is_blank() && report.keys == 0 && !report.loading)
 }
 
-/// The only pod of a group goes with all that it does not keep on its volume.
+/// Whether a group's only pod may be removed. Anything that is not saved on its volume is lost with it.
 fn the_only_one_may_go(now: &GroupView<'_>, pod: &DataPod) -> Result<(), String> {
     if waits_for_replica(now) && now.master_answers() {
         return Err("the operator adds a replica first".to_owned());
@@ -482,8 +480,8 @@ fn the_only_one_may_go(now: &GroupView<'_>, pod: &DataPod) -> Result<(), String>
     ))
 }
 
-/// Why a server's log of all writes may not be whole. One that is written anew may be the first: also a server whose file asks
-/// for a log starts without one where there is only a snapshot.
+/// Why a server's AOF may be incomplete. A running rewrite may be creating the first one: a server that finds only a snapshot
+/// starts without an AOF, even if its file enables it.
 fn log_in_the_making(now: &GroupView<'_>, pod: &DataPod) -> Option<String> {
     let is_written = |report: &&NodeReport| report.log == WriteLog::BeingWritten;
     let name = &pod.facts.name;
@@ -498,7 +496,7 @@ fn is_master(now: &GroupView<'_>, pod: &DataPod) -> bool {
         .is_some_and(|master| master.facts.uid == pod.facts.uid)
 }
 
-/// Whether no pod but this one is on its way out. One on a dead node may be for hours, and is not waited for.
+/// Checks that no other pod is being removed. A pod on a dead node can stay terminating for hours, and is not waited for.
 fn nobody_else_leaves(now: &GroupView<'_>, pod: Option<&DataPod>) -> Result<(), String> {
     let uid = pod.map(|pod| pod.facts.uid.as_str());
     let kept = now.live_data().unwrap_or(u16::MAX);
@@ -513,7 +511,7 @@ fn nobody_else_leaves(now: &GroupView<'_>, pod: Option<&DataPod>) -> Result<(), 
     }
 }
 
-/// Whether a majority of the Dukes has a master that answers, and no other plans.
+/// Checks that a majority of the Dukes agrees on a master that responds, and that no failover is running.
 fn the_dukes_hold(now: &GroupView<'_>) -> Result<(), String> {
     if now.is_following() {
         return the_source_holds(now);
@@ -533,7 +531,7 @@ fn the_dukes_hold(now: &GroupView<'_>) -> Result<(), String> {
     Ok(())
 }
 
-/// Whether the Dukes hold, and everybody but `pod` who is to stay is there and passes a check.
+/// Checks [`the_dukes_hold`], and that every desired pod except `pod` exists and passes `check`.
 fn each_who_stays(
     now: &GroupView<'_>,
     pod: Option<&DataPod>,
@@ -551,7 +549,7 @@ fn each_who_stays(
     shard::may_disrupt(now, pod)
 }
 
-/// Whether one pod has all the data, and is ready unless the roll is yet to mend its sidecar.
+/// Checks that a pod has all the data and is Ready, unless the rolling update has yet to fix its sidecar.
 fn keeps_a_copy(now: &GroupView<'_>, pod: &DataPod) -> Result<(), String> {
     if waits_for_its_sidecar(now, pod) {
         has_all_data(now, pod)
@@ -591,7 +589,7 @@ fn is_not_in_sync(pod: &DataPod) -> String {
     format!("{} is not in sync with the master", pod.facts.name)
 }
 
-/// Whether a majority of the Dukes knows a pod as a data node, and could promote it.
+/// Whether a majority of the Dukes lists a pod's server, and so could promote it.
 fn is_admitted(now: &GroupView<'_>, pod: &DataPod) -> bool {
     let Some(address) = pod.address() else {
         return false;

@@ -1,4 +1,4 @@
-//! Keeps the master's role from a replica that has failed to apply commands. Pure.
+//! Keeps a switchover from promoting a replica that has failed to apply commands. Pure.
 //!
 //! A replica skips commands that its version does not know, and stays connected. It has its master's offset without all of its data.
 

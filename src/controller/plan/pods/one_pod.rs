@@ -1,8 +1,9 @@
 //! A group of one pod: when it borrows a replica and a Duke, and when its agent stands in for the Dukes. Pure.
 //!
-//! The borrowed pods make it an ordinary group of two data pods and one Duke, so the rolling update, the PDB and the scale-down
-//! do the rest. An evicted or deleted master, whichever of the two pods it is, keeps serving within its grace period meanwhile.
-//! Everything follows from the live objects, and the operator can stop at any point.
+//! Before its pod is replaced or drained, the group temporarily adds ("borrows") a second data pod and a Duke. That makes it an
+//! ordinary group, so the rolling update, the PDB and the scale-down do the rest. An evicted or deleted master, whichever of the
+//! two pods it is, keeps serving within its grace period meanwhile. Everything follows from the live objects, so the operator can
+//! stop at any point.
 //!
 //! ```text
 //!  borrow:  a Duke ─▶ Withdrawn ─▶ the agent confirms ─▶ a second data pod

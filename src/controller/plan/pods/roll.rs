@@ -1,9 +1,8 @@
-//! Replaces data pods of an old revision, one at a time, and moves the master away from a pod that
-//! has to go. Pure.
+//! The rolling update: replaces outdated data pods one at a time, and moves the master off a pod that has to go. Pure.
 //!
-//! Replicas first, then the master is handed over, then the old master's pod; every pod passes the
-//! gate of [`super::disruption`]. Pods that are down come first: where the gate lets one of them go,
-//! a bad change is taken back by that, also in a group that never had a master.
+//! Replicas are replaced first. A switchover follows, and then the old master's pod. Every removal must pass the checks in
+//! [`super::disruption`]. Pods that are down are replaced before all others, so that reverting a bad change repairs the group,
+//! even one that never had a master.
 
 use std::{cmp::Reverse, collections::BTreeSet};
 
@@ -32,9 +31,9 @@ use crate::{
 
 pub mod hand_over;
 
-/// How long a master may be out of its Service before it is moved for that. A kubelet starts a sidecar again sooner, the first time.
+/// How long a master's pod may be unready before a switchover. A kubelet's first restart of a sidecar is faster than this.
 const UNREADY: SignedDuration = SignedDuration::from_secs(5);
-/// How long its heir has to have been ready: a sidecar that ends again and again runs now and then.
+/// How long the new master must have been Ready, because a crash-looping sidecar is Ready now and then.
 const STEADY: SignedDuration = SignedDuration::from_secs(30);
 
 /// What a paused group reports about the changes that it holds back.
@@ -43,14 +42,14 @@ pub(crate) const PAUSED: &str = "changes to the pods are waiting; remove spec.pa
 /// What a rolling update reports until Kubernetes has seen the new template.
 pub(crate) const UPDATING: &str = "the StatefulSet is being updated";
 
-/// What is to be done about pods that have to go.
+/// The next action of the rolling update.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Roll {
-    /// All pods are of the wanted revision and number.
+    /// All pods have the desired revision, and none is surplus.
     Done,
-    /// One request, and what it is part of.
+    /// Take this step.
     Step(Step),
-    /// Something has to happen first; a sentence for the status.
+    /// The update has to wait; the status message explains why.
     Waiting(String),
 }
 
@@ -103,7 +102,7 @@ pub(crate) fn select(
     let unclaimed = storage::first_without_claim(now);
     let mut outdated: Vec<&DataPod> = stale(now, revision, restarts)
         .filter(|pod| unclaimed.is_none_or(|first| pod.ordinal <= first.ordinal))
-        // What a pod waits for that is to leave may be one of these.
+        // A blocked switchover may be waiting for one of the unready pods.
         .filter(|pod| leaving.is_none() || !pod.facts.ready)
         .collect();
     if !now.may(Change::RollingUpdate) && !outdated.is_empty() {
@@ -118,7 +117,7 @@ pub(crate) fn select(
     }
     let master = now.master.map(|master| master.facts.uid.as_str());
     let is_master = |pod: &DataPod| Some(pod.facts.uid.as_str()) == master;
-    // One that is to leave comes last: if it does not start, it holds up nobody who stays.
+    // A pod that is to be scaled away comes last, so that it cannot block the remaining ones by failing to start.
     outdated.sort_by_key(|pod| {
         let is_extra = pod.ordinal >= now.desired.data;
         (
@@ -212,10 +211,9 @@ fn is_waited_for(now: &GroupView<'_>, pod: &DataPod) -> bool {
     is_down && pod.ordinal < now.holders_end() && !now.master_answers()
 }
 
-/// Whether a pod may be replaced by one of the wanted revision.
+/// Whether a pod may be replaced by one of the desired revision.
 ///
-/// A pod that is down without anybody who has its data shows first whether the revision can start
-/// at all, before the next one is tried.
+/// A pod of that revision must start before the next pod that has run is replaced, which shows that the revision works.
 fn may_replace(
     now: &GroupView<'_>,
     pod: &DataPod,
@@ -229,10 +227,10 @@ fn may_replace(
         may_leave(now, pod.ordinal)?;
     }
     let is_on_trial = |other: &&DataPod| {
-        // Whoever has to go itself shows nothing.
+        // A pod that has to be removed itself proves nothing about the revision.
         let is_extra = other.ordinal >= now.desired.data && pod.ordinal < now.desired.data;
         let has_to_go = is_extra || other.facts.terminating || restarts.contains(&other.facts.uid);
-        // Nor does one that no node has room for.
+        // Neither does one that cannot be scheduled.
         let is_starting = other.answer.given().is_none() && other.facts.node.is_some();
         other.facts.revision == revision && is_starting && !has_to_go
     };
@@ -245,7 +243,7 @@ fn may_replace(
     }
 }
 
-/// Moves the master away from a pod that is being deleted or scaled away, or that its Service passes over.
+/// Requests a switchover if the master's pod is being deleted, is to be scaled away, or is unready.
 fn leave(now: &GroupView<'_>, state: &ReconcileState) -> Option<Roll> {
     let master = now.master?;
     if !now.has_majority() || !now.master_answers() {
@@ -260,7 +258,7 @@ fn leave(now: &GroupView<'_>, state: &ReconcileState) -> Option<Roll> {
         let is_extra = master.ordinal >= now.desired.data;
         return is_extra.then(|| hand_over_if_allowed(now, master, state, why));
     }
-    // This pod goes in any case: any replica that has everything will do.
+    // This pod is going in any case, so any replica that is in sync will do.
     let why = "the master's pod is being deleted";
     if heir(now).is_none() {
         return Some(Roll::Waiting(format!(
@@ -270,8 +268,7 @@ fn leave(now: &GroupView<'_>, state: &ReconcileState) -> Option<Roll> {
     Some(hand_over(now, master, state, why))
 }
 
-/// Whether a master has lost its readiness through no fault of its server, so that the Dukes see no reason to replace it, while a
-/// replica keeps its own.
+/// Whether the master's pod is unready although its server is healthy, while a replica is Ready. The Dukes would not replace it.
 fn is_better_off_elsewhere(now: &GroupView<'_>, master: &DataPod) -> bool {
     let is_steady =
         |heir: &DataPod| heir.facts.ready && heir.facts.has_been_so_for(STEADY, now.observed.time);
@@ -293,7 +290,7 @@ fn hand_over_if_allowed(
     }
 }
 
-/// With growing pauses between attempts.
+/// Like [`hand_over()`], with backoff between attempts.
 fn hand_over_calmly(
     now: &GroupView<'_>,
     master: &DataPod,
@@ -322,7 +319,7 @@ fn heir<'a>(now: &GroupView<'a>) -> Option<&'a DataPod> {
 }
 
 fn hand_over(now: &GroupView<'_>, master: &DataPod, state: &ReconcileState, why: &str) -> Roll {
-    // The Dukes do not know which of those on their lists are to leave, or out of their Services.
+    // The Dukes do not know which listed pods are to be removed or are unready, so name the target then.
     let may_pick_leaver =
         now.desired.master.durability.is_confirmed() && scale::of_record(now) > now.desired.data;
     let may_pick_hindered = now

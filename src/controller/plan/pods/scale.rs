@@ -1,11 +1,11 @@
-//! Scaling in: who leaves the Dukes' lists when, and when the StatefulSet shrinks. Pure.
+//! Scale-down: when pods leave the Dukes' list, and when the StatefulSet shrinks. Pure.
 //!
-//! Those who are to leave are taken off the Dukes' lists first, once everybody who stays has all
-//! data: from then on none of them is promoted. Then the StatefulSet shrinks by one ordinal at a
-//! time, each through the gate of [`super::disruption`]. The master is moved away before, by
-//! [`super::roll`].
+//! Once every remaining pod has all the data, the departing pods are removed from the Dukes' list, so that none of them can be
+//! promoted. The StatefulSet then shrinks by one ordinal at a time, each subject to [`super::disruption`]. [`super::roll`] moves
+//! the master to a remaining pod beforehand.
 //!
-//! Where writes are confirmed they leave the lists one at a time, too: Dukes need as many witnesses as go with the pods of record.
+//! If writes are confirmed, pods also leave the list one at a time, because the number of witnesses that the Dukes need depends
+//! on the recorded pods.
 
 use super::{
     disruption::{frees_room, may_leave, those_who_stay_hold},
@@ -16,13 +16,13 @@ use crate::controller::plan::{
     step::{Action, Removal, Step},
 };
 
-/// Below which ordinal data pods may be followed and promoted; the master may whatever its ordinal.
+/// The ordinal below which data pods are on the Dukes' list. The master is listed whatever its ordinal.
 #[must_use]
 pub fn of_record(now: &GroupView<'_>) -> u16 {
     let desired = now.desired.data;
     let room = frees_room(now);
     match now.live_data() {
-        // As long as somebody who stays lacks data, one who is to leave may have the only copy.
+        // While a remaining pod lacks data, a departing one may have the only copy.
         Some(live) if live > desired && room.is_none() && those_who_stay_hold(now).is_err() => live,
         Some(live) if live > desired && now.desired.master.durability.is_confirmed() => {
             let is_last_one_missed = now.observed.status.data_nodes.len() > usize::from(live);
@@ -43,7 +43,7 @@ pub fn data_now(now: &GroupView<'_>) -> u16 {
     }
 }
 
-/// Deletes a pod that has passed the gate and left the StatefulSet, if Kubernetes will not.
+/// Deletes a pod that a scale-down has already removed from the StatefulSet, if Kubernetes will not.
 ///
 /// Its controller removes no pod while it fails to create or update another one, which may be waiting for this pod's quota.
 pub(crate) fn remove_leftover(now: &GroupView<'_>) -> Option<Step> {

@@ -1,4 +1,4 @@
-//! Brings the PVCs in line with the spec: expands them, and says which ones the rolling update has to replace. Pure.
+//! Brings the PVCs in line with the spec: expands them, and decides which ones the rolling update has to replace. Pure.
 
 use jiff::SignedDuration;
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;

@@ -1,12 +1,12 @@
-//! What a change of master came from, as far as the operator has seen it. Pure.
+//! Determines the cause of a master change, for `status.failovers`. Pure.
 //!
-//! | seen | told as |
+//! | Observation | Recorded kind |
 //! |---|---|
-//! | a Duke had taken an order to move the master away from there | an order, with its reason |
-//! | a person's order names the new master | an order |
-//! | the former master's pod is being stopped, or was: its agent asks for a successor first | an order |
-//! | its server does not run, the Dukes do not reach it, or its pod was removed without being stopped | an outage |
-//! | nothing of this, as when no operator ran at that time | what the Duke says that led it; unknown, if that is gone |
+//! | a Duke had accepted a switchover request for the former master | `Order`, with the request's reason |
+//! | a user's switchover request names the new master | `Order` |
+//! | the former master's pod is or was being stopped, so its agent asked for a switchover | `Order` |
+//! | its server is not running, the Dukes cannot reach it, or its pod was removed without a shutdown | `Outage` |
+//! | none of these, as when no operator was running | as the leading Duke reports, or `Unknown` if it is gone |
 
 use std::{collections::BTreeMap, net::SocketAddr, time::Duration};
 
@@ -22,15 +22,15 @@ use crate::{
     redis_client::duke::DukeReport,
 };
 
-/// How long after an order was taken a change of master is its work.
+/// How long after an accepted switchover request a master change is attributed to it.
 const ORDER_LIFE: Duration = Duration::from_secs(30);
-/// How long replicas may take to follow a master that was moved by order, until the group counts as degraded.
+/// How long replicas may take to follow the new master after a switchover, before the group counts as degraded.
 const FOLLOWING: SignedDuration = SignedDuration::from_secs(10);
 
-/// What is said while a living master is moved: it is not lost.
+/// The status message during a switchover.
 pub const IS_MOVED: &str = "the Dukes are performing a switchover";
 
-/// Whether the newest change of master was ordered, and is so new at this `time` that replicas may be on their way to it.
+/// Whether the latest master change was a switchover so recent that replicas may still be reconnecting.
 pub(super) fn is_freshly_moved(status: &PipelineStatus, time: Timestamp) -> bool {
     let last = status.failovers.first();
     last.is_some_and(|last| {
@@ -38,7 +38,7 @@ pub(super) fn is_freshly_moved(status: &PipelineStatus, time: Timestamp) -> bool
     })
 }
 
-/// What the change from `former` to the pod `to` came from, and the sentence that says so.
+/// The kind and description of the master change from `former` to the pod `to`.
 pub(super) fn origin(
     now: &GroupView<'_>,
     state: &ReconcileState,
@@ -51,8 +51,8 @@ pub(super) fn origin(
     )
 }
 
-/// Adds to the newest change what the Dukes tell of it, as soon as they do: the one that led it how it came about, all others
-/// what the former master had when it came back.
+/// Adds the Dukes' reports to the latest master change as they arrive. The leading Duke has the evidence and timings, and any
+/// Duke may report the bytes that the former master discarded on its return.
 pub(super) fn add_account(status: &mut PipelineStatus, now: &GroupView<'_>) {
     let epoch = status.epoch;
     let last = status.failovers.first_mut();
@@ -89,7 +89,7 @@ fn timings(stages: &BTreeMap<String, u64>) -> Timings {
     }
 }
 
-/// Who asked for it, if that is known.
+/// The reason of the switchover request behind the change, if one is known.
 fn ordered(
     now: &GroupView<'_>,
     state: &ReconcileState,
@@ -107,7 +107,7 @@ fn ordered(
     (order == Some(to)).then(|| format!("requested by {}", label::SWITCHOVER_TO))
 }
 
-/// What has become of the former master.
+/// Derives the cause from the state of the former master.
 fn observed(
     now: &GroupView<'_>,
     state: &ReconcileState,
@@ -141,8 +141,8 @@ fn observed(
     (FailoverKind::Unknown, why)
 }
 
-/// Keeps in mind that the recorded master lives. Whoever takes its place is not kept before it is recorded, too: until
-/// then it has to be told what became of the one before.
+/// Remembers that the recorded master is alive. Its successor is remembered only once the status records it too, because until
+/// then the cause of the change still has to be determined.
 pub(crate) fn remember(now: &GroupView<'_>, state: &mut StatusState) {
     let recorded = now.observed.status.last_master.as_ref();
     let is_recorded =
@@ -153,7 +153,7 @@ pub(crate) fn remember(now: &GroupView<'_>, state: &mut StatusState) {
     }
 }
 
-/// Of a master whose pod is gone.
+/// Derives the cause for a former master whose pod is gone.
 fn vanished(
     now: &GroupView<'_>,
     state: &ReconcileState,

@@ -1,4 +1,4 @@
-//! Numbers for the metrics that the status does not hold: in it they would change while nothing happens. Pure.
+//! Values for the metrics that are kept out of the status, where they would cause constant writes. Pure.
 
 use k8s_openapi::jiff::Timestamp;
 use pipeline_mover_api::{archive, link};
@@ -12,13 +12,13 @@ use crate::{
 /// Numbers of one group at one moment.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub struct Figures {
-    /// How many replicas there are to be beside the master.
+    /// The desired number of replicas, excluding the master.
     pub replicas_wanted: u32,
-    /// How many of them follow the master and have its data.
+    /// The number of replicas that are in sync.
     pub replicas_in_sync: u32,
-    /// How many Dukes there are to be.
+    /// The desired number of Dukes.
     pub dukes_wanted: u32,
-    /// When the certificate that the pods have, or its authority, runs out, if they have one.
+    /// When the mounted certificate or its CA expires, if there is one.
     pub certificate_expiry: Option<Timestamp>,
     /// The age of the oldest write that is not archived, if an archiver responds.
     pub archive_lag_millis: Option<u64>,
@@ -36,7 +36,7 @@ impl Figures {
         }
     }
 
-    /// Reads them off what was seen and what is wanted.
+    /// Computes the figures from the desired and the observed state.
     #[must_use]
     pub fn of(now: &GroupView<'_>) -> Self {
         let encryption = now.desired.config.encryption.as_ref();

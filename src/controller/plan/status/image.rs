@@ -6,7 +6,7 @@ use crate::{
     controller::plan::input::view::GroupView,
 };
 
-/// The verdict. Without a master's report the former one stands.
+/// The verdict. Without a report from the master, the previous one is kept.
 pub(super) fn supported(now: &GroupView<'_>) -> Option<Verdict> {
     let master = now.master?;
     let (image, version) = (

@@ -47,7 +47,8 @@ pub(super) fn available(
         Seeding::NotNeeded => {}
     }
     let found = by_dukes(now);
-    // Who waited for a new group connects at once. Later the agents see to those whom the Service sends elsewhere.
+    // Clients that waited for a new group connect at once, so its Service must route to the master first. Later, the agents
+    // forward misrouted clients.
     let is_new = matches!(
         now.observed.status.phase,
         None | Some(Phase::Pending | Phase::Hibernating | Phase::Hibernated)
@@ -79,7 +80,7 @@ pub(super) fn with_back_off(now: &GroupView<'_>, mut found: Verdict) -> Verdict 
     found
 }
 
-/// Whether the master that the Dukes know takes writes.
+/// The verdict on whether the Dukes' master accepts writes.
 pub(super) fn by_dukes(now: &GroupView<'_>) -> Verdict {
     let no = |reason, message: String| {
         Verdict::new(ConditionType::MasterAvailable, false, reason, message)
@@ -87,7 +88,7 @@ pub(super) fn by_dukes(now: &GroupView<'_>) -> Verdict {
     if !now.has_majority() {
         return no(Reason::NoMajority, lack_of_dukes(now));
     }
-    // The Dukes say why a promotion has to wait.
+    // The Dukes report why a promotion has to wait.
     let said = now.remembering().map(|(_, report)| report.reason.as_str());
     let said = said.into_iter().find(|reason| !reason.is_empty());
     let with = |what: &str| match said {
@@ -153,7 +154,7 @@ pub(super) fn by_dukes(now: &GroupView<'_>) -> Verdict {
     )
 }
 
-/// Why nobody is sure who is master. Dukes whose node has died count until they are known to be gone.
+/// Explains a missing majority of Dukes. Dukes on a dead node count as voters until they are known to be gone.
 fn lack_of_dukes(now: &GroupView<'_>) -> String {
     let what = "too few Dukes are available to identify the master";
     let lost = now

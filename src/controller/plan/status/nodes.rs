@@ -1,4 +1,4 @@
-//! How each server is doing, for people who ask how the group is. Pure.
+//! Fills in `status.nodes` and the pod counts, without changing the status on every client write. Pure.
 
 use crate::{
     api::{Node, PipelineStatus, label},
@@ -9,10 +9,10 @@ use crate::{
     redis_client::node::{NodeReport, Role},
 };
 
-/// What may be under way at any time, in bytes.
+/// The lag, in bytes, that is normal under load and reported as 0.
 const USUAL: u64 = 1 << 20;
 
-/// Tells how the servers are doing. Which version they are is known as long as one is master.
+/// Sets `status.nodes`, and the image and version of the master if it responds.
 pub(super) fn show(status: &mut PipelineStatus, now: &GroupView<'_>) {
     let nodes = nodes(now);
     let without_offset = |node: &Node| Node {
@@ -20,7 +20,7 @@ pub(super) fn show(status: &mut PipelineStatus, now: &GroupView<'_>) {
         keys: None,
         ..node.clone()
     };
-    // A user may have to choose a pod by these numbers, which stand still without a master.
+    // A user may have to choose a pod by these numbers, and they do not change without a master.
     let mut reports = now
         .observed
         .data
@@ -45,7 +45,7 @@ pub(super) fn show(status: &mut PipelineStatus, now: &GroupView<'_>) {
     }
 }
 
-/// Tells how many pods of both kinds there are, and how many of them are ready.
+/// Sets the total and Ready counts of data pods and Dukes.
 pub(super) fn count(status: &mut PipelineStatus, now: &GroupView<'_>) {
     let observed = now.observed;
     let ready = |facts: &PodFacts| facts.ready && !facts.terminating;
@@ -107,8 +107,8 @@ fn node(now: &GroupView<'_>, pod: &DataPod, former: Option<i64>) -> Node {
     }
 }
 
-/// How far a replica is behind its master, in steps, and as it was told before while it is about the same: a status that
-/// changed with every write would keep the API server busy.
+/// A replica's lag, rounded to a power of two. The `former` value is kept while it is roughly right, because a status that
+/// changed with every write would load the API server.
 fn lag(replica: &NodeReport, master: &NodeReport, former: Option<i64>) -> Option<i64> {
     let is_comparable = replica.role != Role::Master && replica.history.id == master.history.id;
     let behind = master.offset.saturating_sub(replica.offset);

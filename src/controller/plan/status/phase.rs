@@ -1,4 +1,4 @@
-//! The one word of a status, and the sentence that goes with it: what a person has to know first.
+//! Summarises the conditions as the phase and the condition `Ready`, whose message names the most important problem. Pure.
 
 use super::failover;
 use crate::{
@@ -67,7 +67,7 @@ fn running(now: &GroupView<'_>, status: &PipelineStatus, verdicts: &[Verdict]) -
     )
 }
 
-/// The verdict on everything, from all others, and from whether data was lost.
+/// The verdict on `Ready`, from the other verdicts and any unacknowledged data loss.
 fn readiness(verdicts: &[Verdict], lost: Option<&str>) -> Verdict {
     let of = |truth, reason, message| Verdict {
         kind: ConditionType::Ready,
@@ -120,7 +120,7 @@ pub(super) fn obstacle(verdicts: &[Verdict]) -> Option<(Reason, String)> {
     Some((found.reason, found.message.clone()))
 }
 
-/// Which of several verdicts is told first: what the others may follow from.
+/// The order in which unmet conditions are reported: likely causes come before their effects.
 #[expect(
     clippy::wildcard_enum_match_arm,
     reason = "the table has the rank of all others"
@@ -142,7 +142,7 @@ fn rank(verdict: &Verdict) -> u8 {
     }
 }
 
-/// Whether nothing is missing but what a person has to do, who wakes us by doing it.
+/// Whether every unmet condition waits for a user or an external change, so that frequent polling would not help.
 #[must_use]
 pub fn is_at_rest(status: &PipelineStatus) -> bool {
     let unmet = status.conditions.iter().filter(|it| it.status != "True");
@@ -164,7 +164,7 @@ fn is_under_way(verdict: &Verdict) -> bool {
     ) && !verdict.reason.needs_user()
 }
 
-/// The one word: the worst of what does not hold. That the master `is_moved` just now is a change like that of pods.
+/// The phase, from the worst unmet condition. A recent switchover (`is_moved`) counts as an update.
 fn phase(before: &PipelineStatus, verdicts: &[Verdict], lost: bool, is_moved: bool) -> Phase {
     let missing: Vec<&Verdict> = verdicts
         .iter()

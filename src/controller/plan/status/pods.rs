@@ -1,7 +1,8 @@
-//! The verdict on pods: whether all are there, ready and as wanted, and if not, what keeps them.
+//! The condition `Updated`: whether all pods exist, are Ready and are up to date, and if not, why.
+//! Pure.
 //!
-//! What a person can mend comes before what merely takes its time: an image that is not there
-//! before a roll that waits for it.
+//! A problem that a user can fix is reported before work that only takes time: a missing image, for
+//! example, before the rolling update that waits for it.
 
 use jiff::SignedDuration;
 use k8s_openapi::api::apps::v1::Deployment;
@@ -21,10 +22,10 @@ use crate::{
     kubernetes::kind::Kind,
 };
 
-/// How long a pod may still be there after its time to stop is over.
+/// How long a pod may outlast its grace period before it is reported as stuck.
 const OVERDUE: SignedDuration = SignedDuration::from_mins(1);
 
-/// The verdict.
+/// The verdict on `Updated`.
 pub(super) fn updated(
     now: &GroupView<'_>,
     decisions: &Decisions<'_>,
@@ -49,7 +50,7 @@ pub(super) fn updated(
     one_pod::explain(now, verdict)
 }
 
-/// What is not as wanted yet.
+/// The first way in which the pods differ from the desired state.
 fn unfinished(
     now: &GroupView<'_>,
     decisions: &Decisions<'_>,
@@ -106,7 +107,7 @@ fn pods<'a>(now: &GroupView<'a>) -> impl Iterator<Item = &'a PodFacts> {
     data.chain(dukes)
 }
 
-/// What keeps a pod from being made, from starting or from running on, if anything is known to.
+/// What prevents a pod from being created, starting or running, if a cause is known.
 pub(super) fn trouble(
     now: &GroupView<'_>,
     deployment: Option<&Deployment>,
@@ -135,7 +136,7 @@ pub(super) fn trouble(
         })
 }
 
-/// A pod that should be gone: Kubernetes makes no other one in its place. A sentence.
+/// The message for a pod that is stuck terminating, which keeps Kubernetes from replacing it.
 fn overdue(now: &GroupView<'_>, facts: &PodFacts) -> Option<String> {
     let late = now.observed.time.duration_since(facts.gone_by?);
     let (name, node) = (&facts.name, facts.node.as_ref()?);
@@ -151,18 +152,19 @@ fn overdue(now: &GroupView<'_>, facts: &PodFacts) -> Option<String> {
     })
 }
 
-/// Why the Dukes' pods are not made, in the words of their controller.
+/// The Deployment controller's reason for not creating the Dukes' pods.
 fn replica_failure(deployment: &Deployment) -> Option<&str> {
     let conditions = deployment.status.as_ref()?.conditions.iter().flatten();
     let mut failures = conditions.filter(|condition| {
-        // A failure that is over may stand there with the status False.
+        // A resolved failure may remain with the status False.
         let (kind, status) = (&condition.type_, &condition.status);
         kind.as_deref() == Some("ReplicaFailure") && status.as_deref() == Some("True")
     });
     failures.next()?.message.as_deref()
 }
 
-/// All pods are as wanted, even if this version of the operator would make new ones otherwise.
+/// The verdict when all pods are up to date. It mentions a newer template of this operator version,
+/// if there is one.
 fn as_desired(name: &str, behind: &[Kind]) -> Verdict {
     let kind = ConditionType::Updated;
     let message = "all pods are ready and up to date";

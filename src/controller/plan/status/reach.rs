@@ -33,7 +33,8 @@ pub(super) fn explain(now: &GroupView<'_>, mut verdict: Verdict) -> Verdict {
     verdict
 }
 
-/// Which pods are shut off. Once a group has had a master, a failed server or node is likelier unless all of several pods are.
+/// Which pods the network seems to block. Once a group has had a master, a failed server or node is more likely, unless all of
+/// several pods are unreachable.
 fn unreachable(now: &GroupView<'_>) -> Option<&'static str> {
     let (data, dukes) = (&now.observed.data, &now.observed.dukes);
     let are_data = data

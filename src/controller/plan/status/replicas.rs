@@ -1,4 +1,4 @@
-//! The verdict on replicas: whether as many follow the master as are wanted, and if not, what keeps each.
+//! The condition `ReplicasInSync`: whether the desired number of replicas is in sync, and if not, why each one is not. Pure.
 
 use super::figures;
 use crate::{
@@ -10,7 +10,7 @@ use crate::{
     redis_client::node::Role,
 };
 
-/// The verdict.
+/// The verdict on `ReplicasInSync`.
 pub(super) fn in_sync(now: &GroupView<'_>) -> Verdict {
     let kind = ConditionType::ReplicasInSync;
     let desired = usize::from(now.replicas_wanted());
@@ -40,7 +40,7 @@ pub(super) fn in_sync(now: &GroupView<'_>) -> Verdict {
     Verdict::new(kind, false, Reason::Syncing, message)
 }
 
-/// What keeps a replica from being in sync, a clause.
+/// Why a replica is not in sync, as a clause.
 fn lag(pod: &DataPod) -> &'static str {
     let Some(report) = pod.answer.given() else {
         return "does not respond to the operator";

@@ -21,7 +21,7 @@ pub(super) const SHOWN: Duration = Duration::from_hours(1);
 const DISCONNECTS_SHOWN: Duration = Duration::from_mins(5);
 /// The largest share of the limit, in percent, that a `maxmemory` directive may take without a warning.
 const HEADROOM_PERCENT: u64 = 75;
-/// The same where the agents delay writes while a fork runs short of memory.
+/// Replaces [`HEADROOM_PERCENT`] if the agents delay writes while a fork runs short of memory.
 const PACED_HEADROOM_PERCENT: u64 = 85;
 /// The share of `maxmemory`, in percent, from which memory is low.
 const LOW_PERCENT: u64 = 85;
@@ -43,7 +43,7 @@ pub(super) fn available(now: &GroupView<'_>, sizing: &Sizing, state: &ReconcileS
     of_finding(ConditionType::ResourcesAvailable, finding, fine)
 }
 
-/// Whether the servers are safe from memory kills. Without a master's report the former verdict stands.
+/// Whether the servers are safe from OOM kills. Without a report from the master, the previous verdict is kept.
 pub(super) fn memory_safe(
     now: &GroupView<'_>,
     sizing: &Sizing,

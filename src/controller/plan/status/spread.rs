@@ -1,8 +1,8 @@
-//! Whether the data pods and the Dukes are spread over nodes. Pure.
+//! The condition `Spread`: whether the data pods and the Dukes are spread over nodes and zones. Pure.
 //!
-//! After nodes were drained one after the other, one of them may hold a majority of the Dukes and
-//! the master: lost together, the group cannot replace its master by itself. The status says so until
-//! [`crate::controller::plan::master::membership::respread`] has had one of them scheduled anew.
+//! After nodes were drained one by one, a single node may hold both the master and a majority of the Dukes. If it fails, the
+//! Dukes cannot replace the master. The status reports this until [`crate::controller::plan::master::membership::respread`] has
+//! rescheduled a Duke.
 
 use std::collections::BTreeSet;
 
@@ -120,7 +120,7 @@ fn shared_place<'a>(now: &GroupView<'a>, place: fn(&PodFacts) -> Option<&str>) -
     (!others.is_empty() && others.iter().all(|other| other == first)).then_some(*first)
 }
 
-/// What is wrong with the spread, as a sentence; `None` if nothing is, or nothing better is known.
+/// The message for a node with a majority of the Dukes. `None` if there is none, or no better placement is known.
 #[must_use]
 pub fn crowded(now: &GroupView<'_>) -> Option<String> {
     let crowd = Crowd::of(now)?;

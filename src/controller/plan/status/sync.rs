@@ -41,7 +41,8 @@ pub(super) fn progress(now: &GroupView<'_>, pod: &DataPod) -> Option<SyncProgres
     })
 }
 
-/// Replaces the plain verdict on `ReplicasInSync` where the servers' history says more.
+/// Replaces the plain verdict on `ReplicasInSync` if failed syncs or incidents give a more specific
+/// one.
 pub(super) fn explain(plain: Verdict, now: &GroupView<'_>, state: &ReconcileState) -> Verdict {
     let of = |holds, reason, message| {
         Verdict::new(ConditionType::ReplicasInSync, holds, reason, message)

@@ -86,7 +86,7 @@ impl Finding {
             .as_ref()
             .filter(|it| it.age_seconds < BYPASS_SECONDS)
         {
-            // With several such clients, a message that named the latest one would change on every pass.
+            // With several such clients, a message that named the latest one would change on every reconcile.
             let known = ConditionType::Synchronous.find(&status.conditions);
             let known = known.filter(|it| it.reason == Reason::Bypassed.as_str());
             let why = known.map_or_else(

@@ -7,9 +7,9 @@ use crate::controller::{
     plan::input::view::GroupView,
 };
 
-/// How long a volume may take to be made until its pod counts as stuck.
+/// How long provisioning a volume may take before its pod counts as stuck.
 const PROVISIONING: SignedDuration = SignedDuration::from_secs(30);
-/// The same if no controller has objected. A class that waits for its first consumer may create a disk in a cloud.
+/// The same limit if no controller has reported an error. A class that waits for its first consumer may create a disk in a cloud.
 const SILENT_PROVISIONING: SignedDuration = SignedDuration::from_mins(1);
 /// How the scheduler refuses a node because of a PVC that has no volume.
 const NO_VOLUME: [&str; 2] = ["enough free storage", "persistent volumes to bind"];
@@ -18,7 +18,7 @@ const SIZE: &str = "the volume's size in spec.pipeline.storage";
 const CLASS: &str =
     "set spec.pipeline.storage.storageClassName to a class from kubectl get storageclass";
 
-/// Every new pod with a claim is refused by the scheduler until its volume is made: that is nothing for a person to mend.
+/// Whether a pod's volume is still being provisioned. The scheduler refuses every new pod until then, which needs no action.
 pub(super) fn is_under_way(now: &GroupView<'_>, facts: &PodFacts) -> bool {
     let since = facts.claim_awaited_since;
     since.is_some_and(|since| now.observed.time.duration_since(since) < PROVISIONING)

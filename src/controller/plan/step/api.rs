@@ -21,62 +21,62 @@ pub(crate) const GROW_CLAIM: &str = "GrowClaim";
 /// A request to the API server.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum ApiRequest {
-    /// Take back an object of ours that lost its owner, with what is in it.
+    /// Adopt an object of this group that lost its owner, and keep its content.
     Adopt {
-        /// As it is wanted; only its owner and its labels are written.
+        /// The desired object. Only its owner and labels are written.
         object: Box<Object>,
-        /// Only this very object.
+        /// Precondition: the object's uid.
         uid: String,
-        /// Only in this version.
+        /// Precondition: its resource version.
         resource_version: String,
     },
-    /// Apply an owned object, whole; its uid says over which one.
+    /// Apply a whole owned object. Its uid is a precondition.
     Apply(Box<Object>),
-    /// Make an object; somebody else's of the same name is left as it is.
+    /// Create an object. Another owner's object of the same name is left unchanged.
     Create(Box<Object>),
-    /// Delete an owned object that is no longer wanted.
+    /// Delete an owned object that is no longer needed.
     DeleteObject {
-        /// Which one.
+        /// Its kind and name.
         id: ObjectId,
-        /// Only this very object.
+        /// Precondition: the object's uid.
         uid: String,
-        /// Only in this version.
+        /// Precondition: its resource version.
         resource_version: String,
     },
-    /// Take a pod away, gracefully.
+    /// Evict or delete a pod.
     DeletePod {
         /// Its name.
         name: String,
-        /// Only this very pod.
+        /// Precondition: the pod's uid.
         uid: String,
-        /// In which way.
+        /// Whether to evict or delete it.
         removal: Removal,
     },
-    /// Write a role into a pod's label, or take the label away.
+    /// Set or remove a pod's role label.
     LabelPod {
         /// Its name.
         name: String,
-        /// Only this very pod.
+        /// Precondition: the pod's uid.
         uid: String,
-        /// The role, none to take the label away.
+        /// The role. `None` removes the label.
         role: Option<&'static str>,
-        /// Whether it is the label of the former master, which goes before another gets it.
+        /// Whether the pod is labelled master now. That label must go before another pod gets it.
         deposes: bool,
     },
-    /// Write the status that begins a seeding, under the version it was decided on.
+    /// Write the status that begins a bootstrap, conditional on the version that it was planned from.
     RecordSeed {
         /// The whole new status.
         status: Box<PipelineStatus>,
         /// The Pipeline's version.
         resource_version: String,
     },
-    /// Have a pod's kubelet look at its files now, and not within the next minute or two: it does when the pod changes.
+    /// Annotate a pod, so that its kubelet refreshes the mounted files now instead of within a minute or two.
     RenewFiles {
         /// The pod's name.
         name: String,
-        /// Only this very pod.
+        /// Precondition: the pod's uid.
         uid: String,
-        /// When that is asked.
+        /// The time of the request.
         at: Timestamp,
     },
     /// Touch an EndpointSlice that Kubernetes manages, so that proxies read its endpoints again.
@@ -94,7 +94,7 @@ pub(crate) enum ApiRequest {
     FinishResize(Target, String),
     /// Set the size that a PVC requests.
     ExpandClaim(Target, String),
-    /// The same without an edit of the spec. Its refusal does not degrade the group.
+    /// Expand a PVC automatically, without an edit of the spec. A refusal does not degrade the group.
     GrowClaim(Target, String),
     /// Set or remove the grown memory limit on a PVC.
     RecordMemory(Target, Option<String>),
@@ -127,16 +127,16 @@ impl Target {
     }
 }
 
-/// How a pod is taken away.
+/// How a pod is removed.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) enum Removal {
-    /// Its disruption budget has to allow it: whoever drains nodes cannot take another one at the same moment.
+    /// Evict it. The PDB then keeps a node drain from taking another pod at the same moment.
     Eviction,
-    /// It is deleted, whatever its budget says.
+    /// Delete it, regardless of the PDB.
     Deletion {
-        /// Only in this version.
+        /// Precondition: the pod's resource version.
         resource_version: String,
-        /// How long it may take to stop, in seconds; its own grace period if nothing is said.
+        /// The time that it gets to stop, in seconds. Defaults to the pod's own grace period.
         grace_period: Option<u32>,
     },
 }
@@ -202,7 +202,7 @@ impl ApiRequest {
             // The object was foreign until now, and the refusal of its creation must not delay this.
             Self::Adopt { object, uid, .. } => (object.id().to_string(), uid.clone()),
             Self::Apply(object) | Self::Create(object) => {
-                // New passwords do not make another request of it.
+                // Each rendering may have new random passwords, which must not reset the backoff.
                 let content = if object.kind() == Kind::Secret {
                     ""
                 } else {
@@ -218,7 +218,7 @@ impl ApiRequest {
             Self::RefreshSlice { name, .. } => {
                 (format!("refresh EndpointSlice/{name}"), String::new())
             }
-            // One that is refused is the same request whenever it is made.
+            // The time is left out, so that a refused request backs off.
             Self::RenewFiles { name, uid, at: _ } => (format!("renew Pod/{name}"), uid.clone()),
             Self::RecordSeed { status, .. } => (
                 "record a master".to_owned(),

@@ -14,16 +14,16 @@ use crate::{
 pub(crate) enum DukeCommand {
     /// Give a shard's Duke the slots and the open step.
     AssignSlots(Box<ShardSpec>),
-    /// Ask a Duke to move the master away from a data node, if it is the master still.
+    /// Ask a Duke for a switchover, if `from` is still the master.
     FailOver {
-        /// The data node.
+        /// The current master.
         from: SocketAddr,
-        /// Where it is to be master next; whoever is best if nobody said so.
+        /// The new master. Defaults to the best replica.
         to: Option<SocketAddr>,
     },
-    /// Give a Duke memory of the group.
+    /// Give a Duke its initial election state in a bootstrap.
     SeedDuke {
-        /// What it has to know.
+        /// The generation, epoch and master.
         seed: Seed,
         /// How many Dukes must agree that the master is down.
         quorum: u32,
@@ -37,19 +37,19 @@ pub(crate) enum DukeCommand {
         /// Its value.
         value: String,
     },
-    /// Send a Duke the external addresses of all data nodes.
+    /// Send a Duke the external addresses of all data servers.
     TellExternal {
-        /// The addresses, by data node.
+        /// The external addresses, by server address.
         addresses: BTreeMap<SocketAddr, ExternalAddress>,
     },
-    /// Tell a Duke all data nodes.
+    /// Send a Duke the list of data servers.
     TellNodes {
-        /// The number of the list.
+        /// The version of the list.
         version: u64,
-        /// All of them.
+        /// The servers' addresses.
         nodes: Vec<SocketAddr>,
     },
-    /// Tell a Duke all Dukes.
+    /// Send a Duke the list of Dukes.
     TellRoster {
         /// The list.
         roster: Roster,

@@ -20,63 +20,63 @@ pub(crate) enum ServerCommand {
     },
     /// Ask the agent of a terminating master to keep serving until it has a replica.
     DelayStop { uses_tls: bool },
-    /// Remove an application's user from a running data node.
+    /// Remove an application user from a running server.
     DeleteUser {
         /// The user's name.
         name: String,
     },
-    /// Make a data node the master of a group without one.
+    /// Promote a server in a bootstrap.
     Promote {
-        /// What it must still be.
+        /// The state that the server must still have.
         expected: Expected,
     },
     /// Set the master of a server that no Duke manages.
     Replicate {
-        /// Its process.
+        /// The run ID of the server process.
         run_id: String,
         /// The address to replicate from.
         master: SocketAddr,
         /// Whether the server may be a master now.
         demotes: bool,
     },
-    /// Lift the restrictions of the user `default` at a running data node.
+    /// Lift the restrictions of the user `default` on a running server.
     ResetClientRights {
         /// The ACL rules that replace them.
         rights: String,
     },
-    /// Tell a running data node who may log in as an ordinary client.
+    /// Set the passwords of ordinary clients on a running server.
     SetClientAccess {
-        /// Who may.
+        /// The accepted passwords.
         access: ClientAccess,
         /// Whether they may run `CONFIG GET`.
         reads_config: bool,
     },
-    /// Change a directive of a running data node.
+    /// Change a directive of a running server.
     SetNode {
-        /// Its process; the setting is gone with it.
+        /// The run ID of the server process. The setting is lost when that ends.
         run_id: String,
         /// The directive.
         directive: String,
         /// Its value.
         value: String,
     },
-    /// Have a running data node take directives about TLS, all of them or none.
+    /// Set TLS directives on a running server, atomically.
     SetTls {
         /// The directives with their values.
         directives: Vec<(String, String)>,
     },
-    /// Tell a running data node an application's user.
+    /// Create or update an application user on a running server.
     SetUser {
-        /// Its process; the user may be gone with it.
+        /// The run ID of the server process. The user may be lost when that ends.
         run_id: String,
         /// The user's name.
         name: String,
         /// The user.
         user: ApplicationUser,
     },
-    /// Tell a running data node by which passwords it knows the group's own users, and how it logs in at its master.
+    /// Set the internal users' passwords on a running server, and the one with which it logs in to its master.
     TellPasswords {
-        /// All of them.
+        /// All internal passwords.
         passwords: Box<Passwords>,
     },
 }

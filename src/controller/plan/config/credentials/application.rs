@@ -1,9 +1,7 @@
-//! Brings running servers to the users of applications that the spec names, and decides which of them
-//! the file has that servers start with. Pure.
+//! Applies the spec's application users to running servers, and decides which of them the ACL file contains. Pure.
 //!
-//! A server does not start from a file with a rule that it does not know. So new rights come into the
-//! file when every server that answers has taken them; passwords come at once, and who is taken out of
-//! the spec leaves at once.
+//! A server does not start if its ACL file has an unknown rule. New rules therefore enter the file only after every responding
+//! server has accepted them. New passwords and the removal of a user take effect immediately.
 
 use std::collections::BTreeMap;
 
@@ -25,18 +23,18 @@ use crate::{
     render::ApplicationUser,
 };
 
-/// What was decided about the users of applications.
+/// The decisions about application users.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Users {
-    /// What to tell servers.
+    /// The commands for running servers.
     pub steps: Vec<Step>,
-    /// The users that servers know from their start on, by name.
+    /// The users for the ACL file, by name.
     pub in_file: BTreeMap<String, ApplicationUser>,
-    /// Why users cannot log in everywhere as the spec asks for, if so.
+    /// Why the servers' users do not match the spec, if they do not.
     pub shortcoming: Option<(Reason, String)>,
 }
 
-/// A data pod that says whom it knows.
+/// A data pod that reported its ACL users.
 struct Server<'a> {
     pod: &'a DataPod,
     report: &'a NodeReport,
@@ -48,7 +46,8 @@ impl Server<'_> {
         self.held.get(name) == Some(&user.held())
     }
 
-    /// What it is to be told of a user: while it refuses the new rights, the former ones with the new passwords.
+    /// The definition of a user to send to this server. While it rejects the new rules, that is the previous rules with the new
+    /// passwords.
     fn wants(
         &self,
         name: &str,
@@ -64,7 +63,7 @@ impl Server<'_> {
         has_former.then(|| with_passwords_of(user, former))
     }
 
-    /// What it said when it was told these very rights of a user and did not take them.
+    /// The server's reply, if it rejected exactly these rules for the user.
     fn refusal<'m>(
         &self,
         name: &str,
@@ -78,7 +77,7 @@ impl Server<'_> {
     }
 }
 
-/// Compares what servers say with what is wanted.
+/// Compares the servers' ACL users with the desired ones.
 #[must_use]
 pub fn settle(now: &GroupView<'_>, outcomes: &Outcomes) -> Users {
     let servers: Vec<Server<'_>> = servers(now).collect();
@@ -111,7 +110,7 @@ fn servers<'a>(now: &GroupView<'a>) -> impl Iterator<Item = Server<'a>> {
     })
 }
 
-/// The user as servers are to know it that start now.
+/// The definition of a user for the ACL file.
 fn for_file(
     name: &str,
     decision: &UserDecision,
@@ -128,7 +127,7 @@ fn for_file(
     }
 }
 
-/// A user with its former rights. Passwords never wait for rights: somebody may know the old ones who should not.
+/// A user with its previous rules and new passwords. A password change never waits for rules, because the old one may have leaked.
 fn with_passwords_of(desired: &ApplicationUser, former: &ApplicationUser) -> ApplicationUser {
     ApplicationUser {
         access: desired.access.clone(),
@@ -136,7 +135,7 @@ fn with_passwords_of(desired: &ApplicationUser, former: &ApplicationUser) -> App
     }
 }
 
-/// What to tell one server.
+/// The commands for one server.
 fn steps(
     server: &Server<'_>,
     credentials: &CredentialsRequirements,

@@ -1,8 +1,7 @@
-//! Brings running servers to the passwords that ordinary clients may log in with, and says what is
-//! left to do. Pure.
+//! Applies the client passwords to running servers, and reports what is still pending. Pure.
 //!
-//! Each server is told the whole set in one command, which cuts no connection. A server that was away
-//! started with what its file had then; it is compared like all others when it is back.
+//! Each server gets the complete set in one command, which closes no connection. A server that was
+//! down during a change starts from its ACL file, and is corrected like any other once it responds.
 
 use crate::{
     api::{
@@ -18,7 +17,7 @@ use crate::{
     },
 };
 
-/// Data pods that answer, with what they say of ordinary clients; nothing if they do not tell.
+/// The running data pods that answered, each with its ACL if it reported one.
 fn answering<'a>(now: &GroupView<'a>) -> impl Iterator<Item = (&'a DataPod, Option<&'a Logins>)> {
     let running = now
         .observed
@@ -28,7 +27,8 @@ fn answering<'a>(now: &GroupView<'a>) -> impl Iterator<Item = (&'a DataPod, Opti
     running.filter_map(|pod| Some((pod, pod.answer.given()?.logins.as_ref())))
 }
 
-/// What to tell servers that let others in than they should, or differ in `CONFIG GET`.
+/// The commands for servers whose client passwords or `CONFIG GET` permission differ from the
+/// desired ones.
 #[must_use]
 pub fn steps(now: &GroupView<'_>) -> Vec<Step> {
     let Some(desired) = &now.desired.credentials.clients else {
@@ -55,7 +55,8 @@ pub fn steps(now: &GroupView<'_>) -> Vec<Step> {
         .collect()
 }
 
-/// Whether the master may let others in than the spec asks for, and cannot be asked.
+/// Whether the spec requires a password and the master does not respond, so that its passwords
+/// cannot be checked.
 #[must_use]
 pub fn is_master_silent(now: &GroupView<'_>) -> bool {
     let desired = now.desired.credentials.clients.as_ref();
@@ -65,7 +66,7 @@ pub fn is_master_silent(now: &GroupView<'_>) -> bool {
         .is_some_and(|master| master.answer.given().is_none())
 }
 
-/// Why clients cannot log in everywhere as the spec asks for, if so.
+/// Why the servers' client passwords do not match the spec, if they do not.
 #[must_use]
 pub fn shortcoming(now: &GroupView<'_>) -> Option<(Reason, String)> {
     let desired = now.desired.credentials.clients.as_ref()?;

@@ -11,7 +11,7 @@ use crate::{
 
 const BEGINNING: &str = "clients are being refused for a missing or wrong password";
 
-/// The warning of a Pipeline or shard. Notes the master's counters in `memory`.
+/// The warning of a Pipeline or shard. Records the master's counters in `state`.
 pub(crate) fn warning(now: &GroupView<'_>, state: &mut ConfigState) -> Option<String> {
     let secret = now
         .desired

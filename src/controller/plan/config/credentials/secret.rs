@@ -1,9 +1,9 @@
-//! When the Secret with the passwords of the group's own users may be written.
+//! Decides when the operator may write the Secret with the group's internal passwords.
 
 use crate::controller::{observe::PodFacts, plan::input::view::GroupView};
 
-/// Whether the Secret may be written: not with new passwords while servers run with others, and not
-/// from a password of which it is not known whether a server knows it.
+/// Whether the Secret may be written. It must not get new passwords while pods run with unknown
+/// ones, or be rendered from a password that servers may not accept.
 #[must_use]
 pub fn may_write(now: &GroupView<'_>) -> bool {
     let knowledge = &now.desired.credentials.passwords;

@@ -1,22 +1,21 @@
-//! How a group comes to speak TLS, and to its next certificate. Pure.
+//! Turns TLS on and off, and rotates certificates, without breaking the group's connections. Pure.
 //!
-//! The Secret that pods mount says what is in force, and is changed in steps. Each waits until all
-//! servers and Dukes have taken the one before:
+//! The Secret that pods mount records the active mode. It advances one stage at a time, and only after all servers and Dukes have
+//! applied the previous stage:
 //!
-//! | the Secret says | servers | Dukes | next, if the spec wants more |
+//! | Mode | Servers | Dukes | Advances, if the spec asks for more |
 //! |---|---|---|---|
-//! | `offered` | listen on both ports | talk to them in clear | when all have read the certificate |
-//! | `links` | replicate by TLS | use TLS for everything | when no replica follows in clear |
-//! | `required` | close the plain port | serve nobody in clear | – |
+//! | `offered` | listen on both ports | connect to servers in plaintext | when all have loaded the certificate |
+//! | `links` | replicate over TLS | use TLS for all connections | when no replica uses plaintext |
+//! | `required` | close the plaintext port | refuse plaintext clients | – |
 //!
-//! On the way back the same holds in the other direction. A certificate of another authority comes in
-//! three steps: first everybody trusts both, then the certificate is changed, then the former authority
-//! is dropped. Clients are asked for certificates when replicas and Dukes, which are clients as well, have
-//! one that they may show.
+//! Turning TLS off takes the same stages in reverse. A certificate from another CA takes three steps: all pods trust both CAs,
+//! the certificate is replaced, and the old CA is dropped. Client certificates are required only once replicas and Dukes, which
+//! are clients too, have one that they can present.
 //!
-//! In a certificate's last week those who neither answer nor are ready are not waited for, and once it has expired
-//! nobody who does not answer: where certificates are asked of clients,
-//! servers and Dukes refuse the operator until it has a new one.
+//! In a certificate's last week, the operator does not wait for pods that are neither responding nor Ready. After its expiry it
+//! waits for no unresponsive pod, because servers and Dukes that require client certificates reject the operator until it has a
+//! new one.
 
 use duke_core::settings::Encryption;
 
@@ -38,12 +37,12 @@ use crate::{
     render::tls::{self, Bundle},
 };
 
-/// The directive by which a server, and the field by which a Duke, tells whether clients have to show a certificate.
+/// The server directive, and the Duke field, that shows whether clients must present a certificate.
 const ASKS: &str = "tls-auth-clients";
-/// The directive by which a server, and the field by which a Duke, tells which certificate it has read.
+/// The server directive that shows which certificate is loaded.
 const OWN: &str = "tls-cert-file";
 
-/// What the Secret should say now; nothing as long as there is no certificate.
+/// The desired content of the mounted Secret. `None` while there is no certificate.
 #[must_use]
 pub fn decide(now: &GroupView<'_>) -> Option<Bundle> {
     let desired_tls = now.desired.config.encryption.as_ref()?;
@@ -64,14 +63,14 @@ pub fn decide(now: &GroupView<'_>) -> Option<Bundle> {
     })
 }
 
-/// How far a group relies on TLS whose pods have no Secret, or have lost it. Nothing while servers run and none of them
-/// says so: those that stand go on with what they have read.
+/// The mode for a group whose mounted Secret is missing. `None` while servers are running and none reports its mode, because they
+/// keep using what they have loaded.
 fn stage(now: &GroupView<'_>, desired_tls: &DesiredTls) -> Option<Encryption> {
     let runs = |pod: &DataPod| pod.facts.main == MainContainer::Running;
     let mut running = servers(now, desired_tls)
         .filter(|(pod, _)| runs(pod))
         .peekable();
-    // Where nobody runs nobody has to be waited for.
+    // With no server running, there is nothing to wait for.
     if now.is_fresh() || running.peek().is_none() {
         let all = everybody_speaks(now, desired_tls);
         return Some(if all {
@@ -88,7 +87,7 @@ fn stage(now: &GroupView<'_>, desired_tls: &DesiredTls) -> Option<Encryption> {
     relied_on.max()
 }
 
-/// The step after the present one.
+/// The mode that follows the present one.
 fn next(now: &GroupView<'_>, desired_tls: &DesiredTls, present: &Bundle) -> Encryption {
     if !everybody_speaks(now, desired_tls) {
         return Encryption::Offered;
@@ -106,12 +105,12 @@ fn next(now: &GroupView<'_>, desired_tls: &DesiredTls, present: &Bundle) -> Encr
     }
 }
 
-/// Whether clients are to show a certificate from now on.
+/// The client authentication to apply now.
 fn client_auth(now: &GroupView<'_>, desired_tls: &DesiredTls, present: &Bundle) -> ClientAuth {
     if !desired_tls.is_asked_for {
         return present.client_auth;
     }
-    // What is offered may be shown wherever it has to be.
+    // Only the offered certificate was verified for use as a client certificate.
     let offer = desired_tls.offer.as_ref().ok();
     let is_shown = offer.is_some_and(|offer| offer.certificate == present.certificate);
     if desired_tls.client_auth <= present.client_auth
@@ -123,7 +122,7 @@ fn client_auth(now: &GroupView<'_>, desired_tls: &DesiredTls, present: &Bundle) 
     }
 }
 
-/// The certificate and the authorities after the present ones.
+/// The certificate and CAs for the next step of a rotation.
 fn rotate(
     now: &GroupView<'_>,
     desired_tls: &DesiredTls,
@@ -143,14 +142,14 @@ fn rotate(
         .filter(|one| !authorities.contains(one))
         .cloned()
         .collect();
-    // The next one need not be fit to be shown to those who still ask for one.
+    // The next certificate may be unusable as a client certificate, so wait until no pod requires one.
     let is_asked =
         present.client_auth != ClientAuth::None || !unaware(now, desired_tls, present).is_empty();
     let is_trusted =
         if desired_tls.client_auth == ClientAuth::None && is_asked && !desired_tls.has_expired {
             false
         } else if new.is_empty() {
-            // A lone authority is that of the certificate in force.
+            // A single CA is the issuer of the active certificate, so all pods trust it already.
             authorities.len() == 1 || have_read(now, desired_tls, present)
         } else {
             desired_tls.has_expired && !does_anybody_answer(now, desired_tls)
@@ -181,7 +180,7 @@ fn everybody_speaks(now: &GroupView<'_>, desired_tls: &DesiredTls) -> bool {
     serving(now).all(|facts| desired_tls.speaking.contains(&facts.uid))
 }
 
-/// Data pods that run and can speak TLS, with their answers.
+/// The running data pods that mount the certificate, with their reports.
 fn servers<'a>(
     now: &GroupView<'a>,
     desired_tls: &DesiredTls,
@@ -191,7 +190,7 @@ fn servers<'a>(
         .map(|pod| (pod, pod.answer.given()))
 }
 
-/// The same of Dukes.
+/// The running Dukes that mount the certificate, with their reports.
 fn dukes<'a>(
     now: &GroupView<'a>,
     desired_tls: &DesiredTls,
@@ -207,7 +206,7 @@ fn does_anybody_answer(now: &GroupView<'_>, desired_tls: &DesiredTls) -> bool {
         || dukes(now, desired_tls).any(|(_, report)| report.is_some())
 }
 
-/// The pods to wait for that have not read the certificate, and the authorities that come with it, or do not say.
+/// The pods to wait for: those that have not loaded the present certificate and CAs, or do not respond.
 fn behind<'a>(now: &GroupView<'a>, desired_tls: &DesiredTls, present: &Bundle) -> Vec<&'a str> {
     let servers = servers(now, desired_tls).filter(|(_, report)| report.is_none());
     let dukes = dukes(now, desired_tls).filter(|(_, report)| report.is_none());
@@ -215,7 +214,7 @@ fn behind<'a>(now: &GroupView<'a>, desired_tls: &DesiredTls, present: &Bundle) -
         .map(|(pod, _)| &pod.facts)
         .chain(dukes.map(|(pod, _)| &pod.facts))
         .chain(starting(now, desired_tls, present));
-    // One that is ready may only have missed a look.
+    // A Ready pod may only have missed one query.
     let is_awaited =
         |facts: &&PodFacts| !desired_tls.has_expired && (facts.ready || !desired_tls.is_urgent);
     let mut behind = with_another_certificate(now, desired_tls, present);
@@ -223,8 +222,8 @@ fn behind<'a>(now: &GroupView<'a>, desired_tls: &DesiredTls, present: &Bundle) -
     behind
 }
 
-/// While the certificate is being changed, the data pods that have a node and do not run yet: their servers start with the files
-/// that they were given before their image was there.
+/// The data pods that are scheduled but not running, during a certificate change. Their servers may start with files that were
+/// mounted before the image was pulled.
 fn starting<'a>(
     now: &GroupView<'a>,
     desired_tls: &DesiredTls,
@@ -241,7 +240,7 @@ fn starting<'a>(
     all.filter(is_starting).collect()
 }
 
-/// The pods that answer, and have read another certificate or other authorities.
+/// The responding pods that have loaded another certificate or other CAs.
 fn with_another_certificate<'a>(
     now: &GroupView<'a>,
     desired_tls: &DesiredTls,
@@ -259,7 +258,7 @@ fn with_another_certificate<'a>(
     servers.chain(dukes).collect()
 }
 
-/// The pods that ask clients for certificates otherwise than the Secret says. Older Dukes do not tell.
+/// The pods whose client authentication differs from the Secret. Older Dukes do not report theirs.
 fn unaware<'a>(now: &GroupView<'a>, desired_tls: &DesiredTls, present: &Bundle) -> Vec<&'a str> {
     let switches = present.switches();
     let desired = switches.iter().find(|(name, _)| *name == ASKS);
@@ -276,7 +275,7 @@ fn unaware<'a>(now: &GroupView<'a>, desired_tls: &DesiredTls, present: &Bundle) 
     all.map(|(facts, _)| facts.name.as_str()).collect()
 }
 
-/// The names of the pods that say that they have yet to read the Secret.
+/// The names of the pods that report that they have not loaded the current Secret.
 pub fn with_former_files<'a>(now: &GroupView<'a>) -> impl Iterator<Item = &'a str> {
     let desired_tls = now.desired.config.encryption.as_ref();
     let found = desired_tls.and_then(|desired_tls| {
@@ -291,7 +290,7 @@ fn have_read(now: &GroupView<'_>, desired_tls: &DesiredTls, present: &Bundle) ->
     behind(now, desired_tls, present).is_empty()
 }
 
-/// Whether all servers and Dukes are as they should be at this step.
+/// Whether all servers and Dukes have applied this mode.
 fn is_in_force(now: &GroupView<'_>, desired_tls: &DesiredTls, step: Encryption) -> bool {
     let Some(present) = &desired_tls.present else {
         return false;
@@ -322,7 +321,7 @@ fn at(present: &Bundle, encryption: Encryption) -> Bundle {
     }
 }
 
-/// Whether a server is no replica that copies its data in clear.
+/// Whether a server does not replicate in plaintext.
 fn follows_by_tls(report: &NodeReport) -> bool {
     match &report.role {
         Role::Master => true,
@@ -330,13 +329,13 @@ fn follows_by_tls(report: &NodeReport) -> bool {
     }
 }
 
-/// How far a Duke relies on TLS; nothing if it speaks none.
+/// A Duke's TLS mode. `None` if it does not use TLS.
 fn relies_on(report: &DukeReport) -> Option<&str> {
     let value = report.settings.get(Encryption::OPTION)?;
     Some(value.as_str()).filter(|value| !value.is_empty())
 }
 
-/// The directives that need no files and have another value at a server.
+/// The TLS directives, other than file paths, whose values differ on a server.
 fn differing(report: &NodeReport, desired: &Bundle) -> Vec<(String, String)> {
     let switches = desired.switches().into_iter();
     let switches = switches.filter(|(name, value)| report.config.get(*name) != Some(value));
@@ -345,7 +344,7 @@ fn differing(report: &NodeReport, desired: &Bundle) -> Vec<(String, String)> {
         .collect()
 }
 
-/// Brings running servers to what the Secret says, and to the next step; then the Dukes.
+/// The commands that apply the Secret and the next mode, first to the running servers and then to the Dukes.
 #[must_use]
 pub fn steps(now: &GroupView<'_>, state: &ReconcileState) -> Vec<Step> {
     let Some(desired_tls) = &now.desired.config.encryption else {
@@ -413,7 +412,7 @@ pub fn steps(now: &GroupView<'_>, state: &ReconcileState) -> Vec<Step> {
     steps
 }
 
-/// The verdict on how a group is encrypted; none for one that is not to be.
+/// The condition `TLSReady`. `None` for a group without TLS.
 #[must_use]
 pub fn verdict(now: &GroupView<'_>) -> Option<Verdict> {
     let desired_tls = now.desired.config.encryption.as_ref()?;
@@ -484,7 +483,7 @@ fn judge(now: &GroupView<'_>, desired_tls: &DesiredTls) -> (ConditionStatus, Rea
     (ConditionStatus::True, Reason::AsWanted, message.to_owned())
 }
 
-/// What has yet to happen until the group is encrypted as wanted, as a sentence.
+/// A message on what is still pending before TLS matches the spec.
 fn under_way(now: &GroupView<'_>, desired_tls: &DesiredTls, present: &Bundle) -> Option<String> {
     if !everybody_speaks(now, desired_tls) {
         return Some("the operator is replacing pods that have no certificate".to_owned());

@@ -1,16 +1,16 @@
-//! What comes of comparing the settings of running servers with the wanted ones.
+//! The result of comparing the settings of running servers with the desired ones.
 
 use crate::controller::plan::step::Step;
 
 /// The steps, and what servers refused.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Settings {
-    /// What to send.
+    /// The commands to send.
     pub steps: Vec<Step>,
-    /// What was refused, as sentences.
+    /// A message for each rejected value.
     pub refused: Vec<String>,
-    /// Why servers that took a value do not live by it yet, as sentences.
+    /// A message for each value that was accepted but is not effective yet.
     pub unfinished: Vec<String>,
-    /// Whether a server that answers has another value than wanted, or does not live by it yet.
+    /// Whether a responding server has a value that differs or is not effective yet.
     pub differs: bool,
 }

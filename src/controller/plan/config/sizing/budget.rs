@@ -4,7 +4,8 @@ use crate::controller::plan::input::sizing::MIB;
 
 /// How many seconds of writes the backlog should hold: enough for a pod to restart.
 const BACKLOG_SECONDS: u64 = 60;
-/// The same with an archive. A lost node stays schedulable for 50 s, so the archiver's first replacement may land on it.
+/// The same duration for a group with an archive. A lost node stays schedulable for 50 s, so the archiver's first replacement may
+/// land on it.
 const ARCHIVE_BACKLOG_SECONDS: u64 = 120;
 /// The smallest backlog, where the budget allows it.
 const BACKLOG_MIN: u64 = 16 * MIB;

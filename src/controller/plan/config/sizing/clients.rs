@@ -36,7 +36,7 @@ pub(super) struct ClientLimits {
 }
 
 impl ClientLimits {
-    /// `is_unlimited` says that the running pods have no limit.
+    /// `is_unlimited` is whether the running pods have no memory limit.
     pub(super) fn of(
         now: &GroupView<'_>,
         request: &Request,

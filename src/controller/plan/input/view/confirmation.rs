@@ -72,7 +72,7 @@ impl<'a> GroupView<'a> {
         if !holds || is_closed || self.observed.status.data_nodes.is_empty() {
             return candidates;
         }
-        // This pass may lower the counts in use.
+        // This reconcile may lower the counts in use.
         let capacity = self.capacity().min(self.counted_pods());
         let mut room = capacity.saturating_sub(self.member_count());
         candidates.retain(|pod| {

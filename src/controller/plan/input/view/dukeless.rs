@@ -1,4 +1,6 @@
-//! Who is master in a group that has one server and no Duke: the server's own word counts, in the recorded epoch. Pure.
+//! Determines the master of a group with one server and no Duke. Pure.
+//!
+//! The server's own report decides, and the generation and epoch come from the status.
 
 use super::{AgreedMaster, GroupView, pod_of, positive};
 use crate::{controller::observe::DataPod, redis_client::node::Role, render::one_pod::Stage};
@@ -39,7 +41,7 @@ impl GroupView<'_> {
         is_one_pod && !self.is_following() && self.stage().is_none() && self.has_one_server()
     }
 
-    /// The same observation without the Dukes' word, if the group does not depend on it.
+    /// The view without the Dukes' reports, if the group does not depend on them.
     pub(super) fn without_dukes(&self) -> Option<Self> {
         if !self.may_lack_dukes() {
             return None;

@@ -1,4 +1,4 @@
-//! The gate for stopping all data pods at once, when no replica remains and only the volumes keep the data. Pure.
+//! Decides whether all data pods may stop at once, when only their volumes keep the data. Pure.
 
 use super::{TIME_TO_SAVE, is_volume_leaving, saves};
 use crate::{

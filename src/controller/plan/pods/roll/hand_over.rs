@@ -1,4 +1,4 @@
-//! Has the Dukes move a master that lives, one order at a time. Pure.
+//! Asks the Dukes for a switchover, one request at a time and with backoff. Pure.
 
 use std::{net::SocketAddr, time::Duration};
 
@@ -15,13 +15,13 @@ use crate::{
     kubernetes::backoff,
 };
 
-/// How long a Duke that was asked to move the master is given before it is asked again.
+/// How long to wait after a switchover request before sending another.
 pub const FAILOVER_PAUSE: Duration = Duration::from_secs(5);
 
-/// After so many attempts in vain the status says so.
+/// The number of failed attempts from which the status reports them.
 const ATTEMPTS_TOLD: u32 = 3;
 
-/// Why a master that is in no hurry is not moved again yet: each attempt holds its clients' writes, so that the pauses grow.
+/// Why a switchover that is not urgent is not retried yet. Each attempt pauses the clients' writes, so the retries back off.
 #[must_use]
 pub fn pause(now: &GroupView<'_>, master: &DataPod, state: &ReconcileState) -> Option<String> {
     let last = state
@@ -46,10 +46,10 @@ pub fn pause(now: &GroupView<'_>, master: &DataPod, state: &ReconcileState) -> O
     })
 }
 
-/// Asks a Duke to move the master away from a pod: to the data node `to`, or to whoever is best.
+/// Asks a Duke for a switchover from `master` to the server `to`, or to the best replica.
 ///
 /// # Errors
-/// What has to happen first, as a sentence for the status; above all, that the master is being moved already.
+/// What has to happen first, as a sentence for the status. Usually a switchover is already running.
 pub fn hand_over(
     now: &GroupView<'_>,
     master: &DataPod,
@@ -67,7 +67,7 @@ pub fn hand_over(
     )
 }
 
-/// The same for a master of this name and address, whose pod may be gone.
+/// Like [`hand_over`], for a master given by name and address, whose pod may be gone.
 pub(in crate::controller::plan) fn request(
     now: &GroupView<'_>,
     (name, address): (&str, Option<SocketAddr>),
