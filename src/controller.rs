@@ -1,7 +1,7 @@
-//! Keeps every Pipeline as it should be: observe → resolve → plan → apply → report.
+//! The controller for Pipelines. Each reconcile resolves the spec, observes the group, plans, applies and reports.
 //!
-//! This file holds the state that `driver` runs passes with; their order is in `pass`. A pass
-//! reads from watch caches, asks servers, and writes only what differs.
+//! A reconcile reads from watch caches, queries the servers and Dukes, and writes only what differs. This file holds the state
+//! that reconciles share. `driver` schedules them, and `pass` runs the phases of one reconcile.
 
 use std::{
     collections::BTreeMap,
@@ -67,42 +67,42 @@ pub mod state;
 #[doc(inline)]
 pub use pipeline_model::controller::resolve;
 
-/// How many Pipelines have a whole pass at once.
+/// How many Pipelines are fully reconciled at once.
 const CONCURRENCY: usize = 16;
 
-/// How many Pipelines with unresponsive pods have one besides. Those passes mostly wait for timeouts.
+/// The additional limit for Pipelines with unresponsive pods. Their reconciles mostly wait for timeouts.
 const UNRESPONSIVE_CONCURRENCY: usize = 64;
 
-/// How many polls of idle groups run besides.
+/// The additional limit for polls of idle groups.
 const POLL_CONCURRENCY: usize = 16;
 
-/// Why a pass failed.
+/// Why a reconcile failed.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// Some steps could not be taken; each was logged.
+    /// Some steps failed. Each failure was logged.
     #[error("{} of {steps} steps failed (first error: {})", .errors.len(), .errors.first().map_or("none", |error| error.reason()))]
     Incomplete {
-        /// How many steps there were.
+        /// The number of steps in the plan.
         steps: usize,
-        /// What went wrong.
+        /// The errors of the failed steps.
         errors: Vec<apply::Error>,
     },
     /// The status could not be written.
     #[error("failed to update the status")]
     Report {
-        /// Why not.
+        /// The failed request.
         source: apply::Error,
     },
     /// The object cannot be read as a Pipeline at all.
     #[error("the object is not a valid Pipeline")]
     Unreadable {
-        /// What is wrong with it.
+        /// The parse error.
         source: Box<kube::core::error_boundary::InvalidObject>,
     },
 }
 
 impl Error {
-    /// Whether the pass merely looked at something that has changed meanwhile.
+    /// Whether the reconcile failed only because something changed after it was observed.
     fn is_stale(&self) -> bool {
         match self {
             Self::Incomplete { errors, .. } => errors.iter().all(apply::Error::is_stale),
@@ -112,7 +112,7 @@ impl Error {
     }
 }
 
-/// What the passes of one Pipeline share.
+/// The state that persists between the reconciles of one Pipeline.
 #[derive(Debug, Default)]
 struct Group {
     state: Mutex<ReconcileState>,
@@ -160,7 +160,7 @@ fn group(groups: &Groups, key: &NamespacedName) -> Arc<Group> {
     Arc::clone(groups.entry(key.clone()).or_default())
 }
 
-/// Whether half of the groups that could be asked were in reach; nothing if there are none.
+/// Whether the operator reached at least half of the groups that it queried. `None` if it queried none.
 fn reaches(all: &[Arc<Groups>]) -> Option<bool> {
     let mut asked = Vec::new();
     for groups in all {
@@ -175,7 +175,7 @@ fn reaches(all: &[Arc<Groups>]) -> Option<bool> {
     (reached.len() + missed.len() > 0).then_some(reached.len() >= missed.len())
 }
 
-/// What all passes share.
+/// The state that all reconciles share.
 struct Context {
     client: Client,
     caches: Caches,
@@ -187,8 +187,8 @@ struct Context {
     /// Shared with the controllers of the other namespaces.
     fleet: Arc<Fleet>,
     nodes: Nodes,
-    /// Whole passes have their turns in the order in which they came. With the limit of `kube` the same few would have all, if
-    /// they are slow and soon due again, as after the loss of a node.
+    /// Admits full reconciles in arrival order. With `kube`'s own limit, a few slow Pipelines that are soon due again could
+    /// starve the others, for example after the loss of a node.
     turns: Semaphore,
     /// A separate queue for groups with unresponsive pods, so that they do not delay the others.
     unresponsive_turns: Semaphore,
@@ -198,18 +198,18 @@ struct Context {
     reconciles: TaskTracker,
 }
 
-/// What the controller needs from outside.
+/// The controller's dependencies and settings.
 #[derive(Clone)]
 pub struct Setup {
-    /// For requests: with a time-out, without retries of its own.
+    /// The client for requests. It has a timeout and does not retry.
     pub requests: Client,
-    /// For watches: with a time-out for silence alone.
+    /// The client for watches. It times out only when the connection is silent.
     pub watches: Client,
-    /// The only namespace to work in, all if there is none.
+    /// The namespace to watch. `None` watches all namespaces.
     pub namespace: Option<String>,
-    /// What specs leave open.
+    /// The values for fields that a spec omits.
     pub defaults: Defaults,
-    /// Where to count.
+    /// The operator's metrics.
     pub metrics: Arc<Metrics>,
     /// This process's name in events.
     pub instance: String,
@@ -223,7 +223,7 @@ impl std::fmt::Debug for Setup {
     }
 }
 
-/// Watches the cluster for as long as it exists, and works when it is told to.
+/// Watches the cluster until it is dropped, and reconciles only while [`Self::work`] runs.
 pub struct Controller {
     context: Arc<Context>,
     woken: UnboundedReceiverStream<ObjectRef<Guarded>>,
@@ -284,7 +284,8 @@ impl Controller {
         }
     }
 
-    /// Works until `stop` is cancelled; running passes are finished then, and no others begun. Work that is dropped may be begun again.
+    /// Reconciles until `stop` is cancelled, then finishes the running reconciles and starts no others. The future may be
+    /// dropped, and the method called again.
     pub async fn work(&mut self, stop: CancellationToken) {
         let (context, woken) = (&self.context, &mut self.woken);
         tokio::select! {

@@ -1,10 +1,9 @@
-//! Carries out a plan's steps, one request each, in order.
+//! Executes a plan's steps in order, with one request per step.
 //!
-//! Steps stand alone unless they are the foundation of others, so one unreachable pod holds up
-//! nobody else. Every request can be repeated: objects are applied whole, deletions and labels
-//! carry the uid they were decided on, a seeding the version of the Pipeline. A crash between any
-//! two steps therefore leaves something that the next pass goes on from. A request that was not
-//! accepted is repeated with growing pauses, whatever the answer was.
+//! A failed step stops later ones only if they depend on it, so one unreachable pod does not block work on the others. Every
+//! request is safe to repeat: objects are applied whole, deletions and labels carry the uid that was observed, and a bootstrap
+//! carries the Pipeline's resource version. The next reconcile can therefore resume after a crash between any two steps. A
+//! rejected request is retried with backoff, whatever the error was.
 
 use std::{
     collections::BTreeMap,
@@ -44,14 +43,14 @@ mod write;
 use self::outcome::record_outcome;
 pub use error::Error;
 
-/// Whether a step may be taken together with its neighbours.
+/// Whether a step may run concurrently with adjacent steps.
 fn may_overlap(step: &Step) -> bool {
     step.action.server().is_some() && !step.action.is_foundation()
 }
 
-/// Whether the steps that build upon one that failed must not be taken.
+/// Whether this failure must stop the steps that depend on the action.
 fn is_undermined(action: &Action, error: &Error) -> bool {
-    // A former master whose pod is gone has no label any more.
+    // If the former master's pod is gone, so is its label.
     let is_gone = matches!(action, Action::Api(ApiRequest::LabelPod { .. })) && error.is_stale();
     action.is_foundation() && !is_gone
 }
@@ -66,7 +65,7 @@ fn log_failure(step: &Step, error: &Error) {
     }
 }
 
-/// What a successful step has learnt from the API server.
+/// What a successful step learned from the API server.
 enum Reply {
     /// The fields that admission rewrote, if the step writes an object.
     Rewritten(Deviations),
@@ -86,22 +85,22 @@ impl Reply {
     }
 }
 
-/// What became of a plan's steps.
+/// The results of a plan's steps.
 #[derive(Debug, Default)]
 pub struct Execution<'a> {
-    /// Those that were taken.
+    /// The steps that succeeded.
     pub done: Vec<&'a Step>,
-    /// Why others were not.
+    /// The errors of the steps that failed.
     pub errors: Vec<Error>,
-    /// Whether the rest was left for the sake of a change of master.
+    /// Whether the remaining steps were skipped because the master changed.
     pub is_overtaken: bool,
 }
 
 /// Carries out the steps of one Pipeline.
 pub struct Executor<'a> {
-    /// A client with a time-out and without retries of its own.
+    /// A client that has a timeout and does not retry.
     pub client: &'a Client,
-    /// Told of what we wrote.
+    /// The caches, which are updated after each write.
     pub caches: &'a Caches,
     /// Counts the steps.
     pub metrics: &'a Metrics,
@@ -109,13 +108,13 @@ pub struct Executor<'a> {
     pub namespace: &'a str,
     /// The Pipeline's name.
     pub name: &'a str,
-    /// The Pipeline's identity.
+    /// The Pipeline's uid.
     pub uid: &'a str,
-    /// The operator's user at data nodes and Dukes.
+    /// The operator's login for servers and Dukes.
     pub credentials: Option<&'a Credentials>,
-    /// Those that are kept to them.
+    /// The pooled connections to servers and Dukes.
     pub connections: &'a Pool,
-    /// Since when a change of master waits to be followed, if one does.
+    /// When a Duke reported a master change that the operator has not handled yet.
     pub switched: &'a Mutex<Option<Instant>>,
 }
 
@@ -126,11 +125,11 @@ impl std::fmt::Debug for Executor<'_> {
 }
 
 impl Executor<'_> {
-    /// Executes all steps; says which of them are done, and what became of the others.
+    /// Executes the steps, and returns the completed ones and the errors.
     ///
-    /// Requests to the API server go one after the other, and those that have to wait are left out.
-    /// Orders to servers that stand next to each other go to all servers at once, so that one that
-    /// does not answer delays nobody else. A change of master waits for one object at most: the others are left to the next pass.
+    /// Requests to the API server run sequentially, and those that are backing off are skipped. Adjacent commands for different
+    /// servers run concurrently, so that an unresponsive server does not delay the others. A master change waits for at most one
+    /// object write: the remaining steps are left to the next reconcile.
     pub async fn execute<'s>(
         &self,
         steps: &'s [Step],
@@ -140,7 +139,7 @@ impl Executor<'_> {
         forget_refusals(state, steps);
         let (mut execution, begun) = (Execution::default(), Instant::now());
         let mut lacks_mounts = false;
-        // A former master that keeps its label keeps others from theirs, and from nothing else.
+        // If a former master's label cannot be removed, no other pod may be labelled master. Other steps still run.
         let mut keeps_label = false;
         for batch in steps.chunk_by(|one, next| may_overlap(one) && may_overlap(next)) {
             if batch.iter().any(|step| self.is_overtaken(step)) {
@@ -194,8 +193,8 @@ impl Executor<'_> {
         execution
     }
 
-    /// Whether a step is left because there is a new master. A webhook may hold each write of an object for seconds, which would
-    /// keep clients from it; and a pod that was to go may be that master.
+    /// Whether to abandon the plan at this step because the master has changed. A webhook can delay each object write by seconds,
+    /// while clients wait to be routed. A pod that the plan removes may also be the new master.
     fn is_overtaken(&self, step: &Step) -> bool {
         let switched = self.switched.lock().unwrap_or_else(PoisonError::into_inner);
         let action = &step.action;
@@ -210,7 +209,7 @@ impl Executor<'_> {
         switched.is_some() && (delays || harms) && !action.leads_clients()
     }
 
-    /// Takes steps of different servers at once, those of one server in order.
+    /// Runs the steps of different servers concurrently, and those of one server in order.
     async fn execute_batch<'s>(
         &self,
         batch: &'s [Step],
@@ -237,7 +236,7 @@ impl Executor<'_> {
                 let is_unresponsive = outcome.as_ref().is_err_and(Error::is_unresponsive);
                 outcomes.push((step, outcome));
                 if is_unresponsive {
-                    // Whoever does not answer this will not answer the rest.
+                    // The remaining commands for this server would only time out too.
                     break;
                 }
             }
@@ -279,7 +278,7 @@ impl Executor<'_> {
     }
 }
 
-/// Forgets refusals of what nobody asks for any more.
+/// Forgets the refusals of requests that are no longer planned.
 fn forget_refusals(state: &mut ReconcileState, steps: &[Step]) {
     let asked: Vec<String> = steps
         .iter()
@@ -291,7 +290,7 @@ fn forget_refusals(state: &mut ReconcileState, steps: &[Step]) {
         .retain(|target, _| asked.contains(target));
 }
 
-/// Whether a request was refused so recently that it is not repeated yet.
+/// Whether a refused request is still backing off.
 fn has_to_wait(step: &Step, state: &ReconcileState, at: Instant) -> bool {
     step.action.request().is_some_and(|(target, content)| {
         state
@@ -302,8 +301,8 @@ fn has_to_wait(step: &Step, state: &ReconcileState, at: Instant) -> bool {
     })
 }
 
-/// Whether what waits is the foundation of later steps. A label that may merely have met a pod that is
-/// gone is none.
+/// Whether later steps must wait for this step's backoff. A label request does not block them if it may have failed only because
+/// the pod is gone.
 fn waits_for_good(step: &Step, state: &ReconcileState) -> bool {
     let target = step.action.request().map(|(target, _)| target);
     let refusal = target.and_then(|target| state.outcomes.refusals.get(&target));
@@ -315,20 +314,20 @@ fn is_label(step: &Step) -> bool {
     matches!(step.action, Action::Api(ApiRequest::LabelPod { .. }))
 }
 
-/// Whether a step gives a pod the label of the master.
+/// Whether a step labels a pod as master.
 fn labels_master(step: &Step) -> bool {
     matches!(&step.action, Action::Api(ApiRequest::LabelPod { role: Some(role), .. }) if *role == ROLE_MASTER)
 }
 
-/// Whether a step makes what pods mount: somebody else's object of its name must not be mounted, and each data pod reads a
-/// key of its own in its ConfigMap, which has to be there first.
+/// Whether a step writes an object that pods mount. It must succeed before the workload is written: pods must not mount another
+/// owner's object of the same name, and each data pod needs its own key in the ConfigMap.
 fn makes_files(step: &Step) -> bool {
     let kind = step.action.object().map(Object::kind);
     let is_new = matches!(step.action, Action::Api(ApiRequest::Create(_)));
     kind == Some(Kind::ConfigMap) || (is_new && kind == Some(Kind::Secret))
 }
 
-/// Whether a step may make pods that mount files.
+/// Whether a step may create pods that mount those objects.
 fn mounts_files(step: &Step) -> bool {
     let kind = step.action.object().map(Object::kind);
     let is_new = matches!(step.action, Action::Api(ApiRequest::Create(_)));

@@ -1,8 +1,8 @@
-//! Which passwords ordinary clients may log in with now: those that the spec asks for, and while they
-//! cannot be had, those that are in force. Pure.
+//! Decides which passwords ordinary clients may log in with. Pure.
 //!
-//! A Secret that is missing, half written or wrong in any of its keys changes nothing: a group that
-//! serves clients goes on as it was, one that never did lets nobody in.
+//! These are the passwords that the spec asks for or, while those are unavailable, the active ones. A Secret that is missing,
+//! incomplete or invalid in any key therefore changes nothing: a group that has served clients keeps its passwords, and a new
+//! group accepts no client.
 
 use std::{collections::BTreeMap, fmt};
 
@@ -18,41 +18,41 @@ pub(crate) mod binding;
 pub mod overwritten;
 pub mod user;
 
-/// The longest word that servers read from a client that has not logged in, in bytes.
+/// The longest argument that a server accepts from an unauthenticated client, in bytes.
 const PASSWORD_MAX: usize = 16_384;
 
-/// What names the Secret with the passwords of ordinary clients.
+/// The spec field that names the Secret with the client passwords.
 const FIELD: &str = "spec.auth.secret";
 
-/// What there is to decide from.
+/// The inputs of the decision.
 #[derive(Debug)]
 pub struct Facts<'a> {
-    /// Who may log in with the password that was made.
+    /// Access with the generated password.
     pub generated: ClientAccess,
-    /// Whether the Secret that tells it to clients is there.
+    /// Whether the Secret that publishes the generated password exists.
     pub is_told: bool,
     /// The Secret that the spec names.
     pub named: &'a Reading,
-    /// Who may log in now, by what servers start with.
+    /// The active access, as last decided or as stored in the servers' ACL file.
     pub in_force: Option<ClientAccess>,
-    /// Whether the group has a past or servers that run, so that clients may rely on it.
+    /// Whether the group has had a master or has running servers, so that clients may rely on it.
     pub has_served: bool,
 }
 
-/// Who may log in, and why that is not what the spec asks for, if so.
+/// The client access to apply, and why it differs from the spec, if it does.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Decision {
-    /// Who may log in.
+    /// The accepted passwords.
     pub access: ClientAccess,
-    /// What is missing: for programs, and as a sentence with the remedy.
+    /// Why the spec cannot be applied yet: a reason, and a message with the remedy.
     pub missing: Option<(Reason, String)>,
-    /// Whether they may run `CONFIG GET`.
+    /// Whether clients may run `CONFIG GET`.
     pub reads_config: bool,
-    /// The Secret with their password, if the operator generated it.
+    /// The Secret with the client password, if the operator generated it.
     pub generated_in: Option<String>,
-    /// Their rights unless the spec restricts them.
+    /// The clients' ACL rules, unless the spec restricts them.
     pub unrestricted: String,
-    /// Who may log in as one of `spec.duke.users`, by name.
+    /// The accepted passwords for each of `spec.duke.users`, by name.
     pub duke_users: BTreeMap<String, ClientAccess>,
 }
 
@@ -69,14 +69,14 @@ impl From<ClientAccess> for Decision {
     }
 }
 
-/// How applications log in that take it from a Secret of ours.
+/// The login to publish in the binding Secret.
 #[derive(Clone, Eq, PartialEq)]
 pub enum Login {
     /// Without a password.
     Open,
-    /// With this password, the first of several.
+    /// With this password, which is the first if there are several.
     Password(Vec<u8>),
-    /// That cannot be had now: what they were told stays.
+    /// The password is unavailable, so the published login stays unchanged.
     Unknown,
 }
 
@@ -87,8 +87,7 @@ impl fmt::Debug for Login {
     }
 }
 
-/// How applications log in under a decision; `generated` is the password that was made, `named` the Secret that the
-/// spec names.
+/// The login to publish for a decision. `generated` is the generated password, and `named` the Secret that the spec names.
 #[must_use]
 pub fn login(auth: &Auth, decision: &Decision, generated: &str, named: &Reading) -> Login {
     let first = match (auth, named) {
@@ -105,12 +104,12 @@ pub fn login(auth: &Auth, decision: &Decision, generated: &str, named: &Reading)
     })
 }
 
-/// Decides.
+/// Applies the spec's passwords if they are usable, and otherwise keeps the active ones.
 #[must_use]
 pub fn decide(auth: &Auth, facts: &Facts<'_>) -> Decision {
     let asked = match auth {
         Auth::Open => Ok(ClientAccess::Open),
-        // Clients must be able to learn a password before nobody gets in without it.
+        // Publish the password before requiring it, so that existing clients can read it.
         Auth::Generated if facts.has_served && !facts.is_told => Err((
             Reason::NotYet,
             "the operator is creating the Secret with the client password".to_owned(),
@@ -136,10 +135,10 @@ pub(super) fn postpone(reason: Reason, why: &str, facts: &Facts<'_>) -> Decision
     }
 }
 
-/// Who may log in as long as it is not known whom the spec means.
+/// The access to apply while the spec's passwords are unavailable.
 fn fallback(facts: &Facts<'_>) -> ClientAccess {
-    // A group that is being created never comes up open while a password is asked for, nor with the
-    // passwords of an earlier one, whose Secret may still be there.
+    // A new group must not start without authentication if the spec asks for a password. Nor may it accept the passwords of an
+    // earlier group, whose Secret may still exist.
     let before = facts.in_force.clone().filter(|_| facts.has_served);
     before.unwrap_or_else(ClientAccess::closed)
 }
@@ -152,7 +151,7 @@ fn consequence(access: &ClientAccess) -> &'static str {
     }
 }
 
-/// The passwords of a Secret, or what is wrong with it; `field` is what names it in the spec.
+/// Reads the passwords from a Secret, or explains why they are unusable. `field` is the spec field that names the Secret.
 fn passwords<'s>(
     field: &str,
     name: &str,
@@ -182,7 +181,7 @@ fn passwords<'s>(
     }
 }
 
-/// The password in a key, or what is wrong with it.
+/// Reads the password in one key, or explains why it is unusable.
 fn password<'s>(secret: &'s Secret, key: &str, field: &str) -> Result<&'s [u8], String> {
     let data = secret.data.as_ref();
     let Some(found) = data.and_then(|data| data.get(key)) else {
@@ -192,8 +191,7 @@ fn password<'s>(secret: &'s Secret, key: &str, field: &str) -> Result<&'s [u8], 
     };
     match found.0.as_slice() {
         [] => Err(format!("key {key} is empty; set a password")),
-        // Whoever reads the same Secret would send the line break, too, or not: half of all clients
-        // would be refused either way.
+        // Some clients that read this Secret would send the line break and others would strip it, so either choice locks some out.
         [.., b'\n' | b'\r'] => Err(format!(
             "key {key} ends in a line break; remove it, for example by using printf instead of echo"
         )),

@@ -112,9 +112,9 @@ impl Holders {
         })
     }
 
-    /// Why the operator must not follow this effective spec over what a group has left.
+    /// Why the operator must not apply this effective spec to the objects that a group has left behind.
     fn objection(&self, pipeline: &Pipeline) -> Option<String> {
-        // A group that runs on `emptyDir` volumes has no use for PVCs from an earlier life.
+        // A group that runs on `emptyDir` volumes does not need the PVCs of a predecessor.
         let may_mount = match &self.stateful_set {
             Some(live) => live
                 .spec
@@ -216,7 +216,7 @@ impl Subject<'_> {
     }
 }
 
-/// The effective Pipeline, the defaults for its status, and why the operator must not follow it.
+/// The effective Pipeline, the defaults for its status, and why the operator must not apply it.
 pub(super) fn effective(
     mut pipeline: Pipeline,
     caches: &Caches,

@@ -1,7 +1,8 @@
-//! One Pipeline as it is wanted at this moment: what plans look at, and the drawing of its objects.
+//! Builds the desired state of one Pipeline: the planner's `Requirements`, and the inputs for rendering its objects.
 //!
-//! Brings together the resolved spec, the passwords of the live Secret, and what the live ConfigMap
-//! says of directives that were taken out of the spec.
+//! It combines the resolved spec with the passwords and certificates in the live Secrets. Directives that were removed from the
+//! spec are found in the live ConfigMap, so that they can be reset. An invalid spec yields an [`InvalidSpec`], which is enough to
+//! keep serving the existing group.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -61,51 +62,51 @@ mod objects;
 pub mod passwords;
 mod restart;
 
-/// What a Pipeline with a valid spec is to be.
+/// The desired state of a Pipeline with a valid spec.
 #[derive(Debug)]
 pub struct DesiredState {
-    /// What plans look at.
+    /// The planner's input.
     pub requirements: Requirements,
-    /// The operator's user, once the Secret is there.
+    /// The operator's login, once the users Secret exists.
     pub credentials: Option<Credentials>,
-    /// The Secret of all users as it was, if it is gone or somebody has changed it.
+    /// The last intact version of the users Secret, if it was deleted or tampered with.
     lost: Option<Arc<Secret>>,
     resolved: Resolved,
-    /// What the next passwords are made from.
+    /// Random bytes for the next passwords.
     random: [u8; RANDOM_BYTES],
     /// The time for rendering, which reads no clock.
     now: Timestamp,
-    /// Whether the group's own passwords are being changed, or are to be.
+    /// Whether a rotation of the group's internal passwords is requested or running.
     is_being_changed: bool,
     clients: ClientAccess,
     /// How applications log in.
     login: Login,
-    /// The authority to keep for the group, if the operator issues its certificate.
+    /// The CA to store for the group, if the operator issues its certificate.
     authority: Option<Authority>,
-    /// Who issues the group's certificate by cert-manager.
+    /// The cert-manager issuer of the group's certificate.
     issuer: Option<IssuerRef>,
     routing: Routing,
 }
 
-/// A Pipeline whose spec cannot be followed: the group that was made before it went bad is still served.
+/// What is needed to keep serving an existing group whose spec has become invalid.
 #[derive(Debug)]
 pub struct InvalidSpec {
-    /// What can be said of it without a good spec.
+    /// The requirements that can be derived without a valid spec.
     pub requirements: Requirements,
-    /// The operator's user, if the group was made before the spec went bad.
+    /// The operator's login, if the group was created before the spec became invalid.
     pub credentials: Option<Credentials>,
-    /// What is wrong, with remedies.
+    /// The validation errors, with remedies.
     pub errors: String,
-    /// The Secret of all users as it was, if it is gone or somebody has changed it.
+    /// The last intact version of the users Secret, if it was deleted or tampered with.
     lost: Option<Arc<Secret>>,
-    /// What its slices are rendered from, and what else it cannot do without, unless its name is what is wrong.
+    /// A minimal spec for rendering the slices and other essential objects. `None` if the Pipeline's name is invalid.
     plain: Option<Resolved>,
     routing: Routing,
 }
 
 impl DesiredState {
-    /// Works out what a Pipeline is to be; `kept` are its passwords as they were seen last, `certificates` the same
-    /// of its certificates. It reads no clock, so that [`Self::lasts_until`] can look ahead.
+    /// Computes the desired state at `now`. `kept` and `certificates` hold the last known passwords and certificates, and are
+    /// updated. It reads no clock, so that [`Self::lasts_until`] can look ahead.
     #[expect(
         clippy::too_many_lines,
         reason = "builds both outcomes from the same inputs"
@@ -139,7 +140,7 @@ impl DesiredState {
         let credentials = status.is_known.then(|| operator(&passwords, tls));
         let has_served = has_served(pipeline, caches, &names);
         let defaults = &group_defaults(defaults, pipeline, caches, owner);
-        // What is wrong with `spec.tls` is said also while pods are made without it.
+        // Validate the spec as written, to report errors in `spec.tls` even while pods are rendered without TLS.
         let as_written = resolve(pipeline, defaults);
         let pipeline = &encryption.in_pods(pipeline, has_served);
         let routing = Routing::of(pipeline, caches, &names);
@@ -246,7 +247,7 @@ impl DesiredState {
             && routing == self.routing
     }
 
-    /// Who to ask, and what.
+    /// What to query from the servers, and with which login.
     #[must_use]
     pub fn questions(&self) -> Questions {
         let of_shard = self.requirements.shard.iter();
@@ -287,7 +288,7 @@ impl DesiredState {
 }
 
 impl InvalidSpec {
-    /// Who to ask, and what.
+    /// What to query from the servers, and with which login.
     #[must_use]
     pub fn questions(&self) -> Questions {
         Questions {
@@ -331,7 +332,7 @@ fn group_defaults(
     defaults.for_group(pipeline, live.as_deref())
 }
 
-/// The directives that running servers were given last, as their ConfigMap lists them.
+/// The directives last applied to running servers, as listed in their ConfigMap.
 fn live_directives(caches: &Caches, namespace: &str, names: &Names) -> String {
     let live = caches.config_maps.get(namespace, &names.data());
     let listed = live
@@ -354,7 +355,8 @@ pub(super) fn requirements(
         .filter_map(|name| Some((name.to_owned(), directive::default_value(name)?.to_owned())))
         .collect();
     live.extend(resets);
-    // One is started with the log that is in its volume, whatever the spec says of that. A script may ask for one, too.
+    // A server starts with the AOF on its volume, whatever the spec says, so turn it off afterwards unless it is configured. A
+    // custom command or script may enable it too.
     let command = &resolved.data.container.command;
     let is_server = command
         .first()
@@ -366,7 +368,7 @@ pub(super) fn requirements(
     let mut text = server_config::text_for(resolved);
     let speaking = encryption.as_ref().map(|desired_tls| &desired_tls.speaking);
     if speaking.is_some_and(|speaking| !speaking.is_empty()) {
-        // A server may start again before its pod is replaced by one without a certificate.
+        // A server may restart before its pod is replaced by one without a certificate.
         text = server_config::with_tls(&text);
     }
     let duke = &resolved.duke;
@@ -425,7 +427,7 @@ fn chart_values(pipeline: &Pipeline) -> String {
     values.cloned().unwrap_or_default()
 }
 
-/// The operator at servers, and how those are reached that speak TLS.
+/// The operator's login, with the TLS settings for the pods that use TLS.
 fn operator(passwords: &Passwords, tls: Option<Tls>) -> Credentials {
     let identity = Identity::Operator;
     let of_agents = passwords.valid(Identity::Agent);
@@ -438,8 +440,8 @@ fn operator(passwords: &Passwords, tls: Option<Tls>) -> Credentials {
     }
 }
 
-/// Whether clients may rely on a group: it had a master, or its servers run, as they do when a Pipeline
-/// that was made anew takes over what another left.
+/// Whether clients may rely on the group: it has had a master, or its servers are running, as when a recreated Pipeline adopts
+/// the pods of its predecessor.
 fn has_served(pipeline: &Pipeline, caches: &Caches, names: &Names) -> bool {
     let status = pipeline.status.as_ref();
     if status.is_some_and(|status| status.last_master.is_some()) {
@@ -450,14 +452,14 @@ fn has_served(pipeline: &Pipeline, caches: &Caches, names: &Names) -> bool {
     let uid = stateful_set.and_then(|live| live.metadata.uid.clone());
     let pods = observe::pods(caches, namespace, names, Component::Data);
     pods.iter().any(|pod| {
-        // Pods of a StatefulSet that is gone are about to go, too: nobody takes them over.
+        // The pods of a deleted StatefulSet will be garbage-collected, not adopted.
         let mut owners = pod.owner_references().iter();
         owners.all(|owner| Some(&owner.uid) == uid.as_ref())
             && PodFacts::of(pod).is_some_and(|facts| facts.is_living())
     })
 }
 
-/// What is needed to go on serving a group whose spec went bad: as many pods as it was given last.
+/// The requirements for a group with an invalid spec. The replica counts come from the live workloads.
 fn without_spec(pipeline: &Pipeline, caches: &Caches, names: Names) -> Requirements {
     let namespace = pipeline.metadata.namespace.as_deref().unwrap_or_default();
     let stateful_set = caches.stateful_sets.get(namespace, &names.data());
@@ -476,7 +478,7 @@ fn without_spec(pipeline: &Pipeline, caches: &Caches, names: Names) -> Requireme
     requirements
 }
 
-/// The same Pipeline with nothing in its spec but what its slices show: exporters and additional Services.
+/// Resolves the Pipeline with a default spec, plus the parts that affect its slices: exporters and additional Services.
 fn plain(
     pipeline: &Pipeline,
     caches: &Caches,

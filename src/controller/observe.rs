@@ -1,7 +1,7 @@
-//! Reads the cluster from the watch caches and asks every data node and every Duke, all at once.
+//! Observes a group: reads its objects from the watch caches, and queries all servers and Dukes concurrently.
 //!
-//! Returns plain data. A pod that does not answer is data as well: nobody here waits longer than
-//! [`ANSWER_LIMIT`] for anyone, and no answer of one keeps the others' from counting.
+//! The result is plain data for the planner. An unresponsive pod is an observation, not an error. Each reply is awaited for at
+//! most [`ANSWER_LIMIT`], and a failed query does not affect the others.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -68,24 +68,24 @@ pub const ANSWER_LIMIT: Duration = Duration::from_secs(1);
 /// One data pod.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct DataPod {
-    /// What the API server says of it.
+    /// The pod's state in the API server.
     pub facts: PodFacts,
-    /// Its place in the StatefulSet.
+    /// Its StatefulSet ordinal.
     pub ordinal: u16,
-    /// What its server says.
+    /// Its server's report.
     pub answer: Answer<NodeReport>,
-    /// Which passwords everybody in it goes by; asked only while they are changed.
+    /// The passwords that its containers use. Queried only during a rotation.
     pub passwords: Answer<PodPasswords>,
-    /// Where its server's data comes from; asked only when that was read from the disk and nobody has given the server a role.
+    /// The origin of its server's data. Queried only if the data was loaded from disk and never synced, or was left by a predecessor.
     pub lineage: Answer<Lineage>,
 }
 
 /// One Duke.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct DukePod {
-    /// What the API server says of its pod.
+    /// The pod's state in the API server.
     pub facts: PodFacts,
-    /// What it says itself.
+    /// The Duke's report.
     pub answer: Answer<DukeReport>,
 }
 
@@ -112,32 +112,32 @@ impl DukePod {
     }
 }
 
-/// Everything a plan is made from.
+/// Everything that the planner knows about a group's live state.
 #[derive(Clone, Debug)]
 pub struct Observation {
     /// When it was taken, for measuring how long something has lasted.
     pub at: Instant,
-    /// When it was taken, for timestamps that people read.
+    /// When it was taken, for timestamps in the status.
     pub time: Timestamp,
     /// The generation of the Pipeline's spec.
     pub spec_generation: Option<i64>,
-    /// The Pipeline's status as it stands.
+    /// The Pipeline's stored status.
     pub status: PipelineStatus,
-    /// The Pipeline's version, which a seeding carries as its precondition.
+    /// The Pipeline's resource version, which is the precondition of a bootstrap.
     pub resource_version: Option<String>,
-    /// The owned objects as they stand.
+    /// The live objects that the Pipeline owns.
     pub live: BTreeMap<ObjectId, Object>,
-    /// Objects that were the Pipeline's and lost their owner.
+    /// The group's objects that have lost their owner reference.
     pub lost: BTreeMap<ObjectId, Object>,
-    /// What the cluster's controllers complain of, as sentences.
+    /// Messages from the warning events of Kubernetes' controllers.
     pub warnings: Vec<String>,
     /// The data pods, by ordinal.
     pub data: Vec<DataPod>,
     /// The data pods of a deleted StatefulSet, unless it orphaned them. A Pipeline that never had a master lists them only here.
     pub(crate) old_pods: Vec<(u16, PodFacts)>,
-    /// What their agents report of the gate, by pod uid.
+    /// The gate reports of the data pods' agents, by pod uid.
     pub(crate) gates: BTreeMap<String, Answer<gate::GateReport>>,
-    /// What they report of earlier server processes, by pod uid. Asked only for data from a disk, and for a new master.
+    /// The agents' reports of earlier server processes, by pod uid. Queried only for data from a disk, and for a new master.
     pub(crate) runs: BTreeMap<String, Answer<runs::Runs>>,
     /// The first pod's node and agent, if the group is or was one of a single pod.
     pub(crate) one_pod: one_pod::OnePodFacts,
@@ -151,21 +151,21 @@ pub struct Observation {
     pub(crate) jobs: Vec<job::BackupJob>,
     /// Like `warnings`, for mover pods and Jobs.
     pub(crate) mover_warnings: Vec<String>,
-    /// The volume claims that carry the names of data pods' claims, by ordinal.
+    /// The data pods' PVCs, matched by name, by ordinal.
     pub claims: BTreeMap<u16, ClaimFacts>,
-    /// The uids of data nodes of record whose pods were stopped by their kubelets, and are gone.
+    /// The uids of recorded data pods that are gone, and that their kubelets reported as stopped.
     pub ended: BTreeSet<String>,
-    /// The kubelets of nodes where data nodes of record vanished; asked only when a seeding needs it.
+    /// The kubelets of nodes from which recorded data pods have vanished. Queried only when a bootstrap depends on them.
     pub kubelets: BTreeMap<String, Kubelet>,
-    /// The pod that a human chose, accepting that data is lost.
+    /// The pod that a user selected with the `accept-data-loss` annotation.
     pub order: Option<String>,
-    /// The pod that a human wants to be master.
+    /// The pod that a user requested as master.
     pub switchover: Option<String>,
-    /// Where Kubernetes' own slices of the Service `pipeline-<NAME>` send those who want the master.
+    /// The addresses to which Kubernetes' own slices of the Service `pipeline-<NAME>` route the master's port.
     pub selected: BTreeSet<IpAddr>,
     /// Those slices.
     pub master_slices: Vec<Arc<EndpointSlice>>,
-    /// The order of a human to change all passwords of the group's own users.
+    /// A user's request to rotate the group's internal passwords.
     pub rotation: Option<String>,
 }
 
@@ -185,7 +185,7 @@ impl Observation {
         self.live.get(&id)?.downcast()
     }
 
-    /// The data pod at an address, the one that is not ended if there are several.
+    /// The data pod with this address, ignoring pods that have ended.
     #[must_use]
     pub fn data_at(&self, ip: IpAddr) -> Option<&DataPod> {
         self.data
@@ -193,7 +193,7 @@ impl Observation {
             .find(|pod| pod.facts.ip == Some(ip) && !pod.facts.is_over())
     }
 
-    /// Whether any server answers: one has accepted the operator's password then.
+    /// Whether any server or Duke answered, which proves that the operator's password works.
     #[must_use]
     pub fn anyone_answers(&self) -> bool {
         self.data.iter().any(|pod| pod.answer.given().is_some())
@@ -206,7 +206,7 @@ impl Observation {
             || self.dukes.iter().any(|pod| pod.answer.is_timeout())
     }
 
-    /// The same Observation with the plan's own objects taken out, to print.
+    /// A one-line summary for the log.
     #[must_use]
     pub fn summary(&self) -> String {
         let answered = |given: bool| if given { '+' } else { '-' };
@@ -224,14 +224,14 @@ impl Observation {
     }
 }
 
-/// Who to ask, and what.
+/// What to query from a group's pods, and with which login.
 #[derive(Clone, Debug)]
 pub struct Questions {
-    /// The operator's user; without it nobody can be asked.
+    /// The operator's login. Without it, no server or Duke is queried.
     pub credentials: Option<Credentials>,
     /// The configuration keys whose values the plan needs.
     pub config_keys: BTreeSet<String>,
-    /// Whether the plan needs to know which passwords everybody goes by.
+    /// Whether to ask the agents which passwords their pods use.
     pub passwords: bool,
 }
 
@@ -303,7 +303,7 @@ pub(super) async fn ask_all(
     observed
 }
 
-/// Whether a server has data, and got none from a master since it was started: it may have been pointed at one that was ending.
+/// Whether a server has data that no master has sent since it started. It may have been pointed at a master that was shutting down.
 fn has_read_data(pod: &DataPod) -> bool {
     let report = pod.answer.given();
     report.is_some_and(|report| {
@@ -336,7 +336,7 @@ async fn ask_duke(
         return Answer::NotAsked;
     };
     ask(address, async {
-        // Connecting and asking have a limit each; urgent questions need one for both.
+        // The pool limits the connection and the request separately. Urgent queries need one limit for both.
         let report = |connection| async move { duke::fetch_report(&connection).await };
         let asked = tokio::time::timeout(limit, pool.ask(address, credentials, limit, report));
         asked.await.unwrap_or(Err(Error::Silent { address, limit }))
@@ -344,7 +344,7 @@ async fn ask_duke(
     .await
 }
 
-/// What comes back from a server; how long that takes shows in traces.
+/// Awaits a server's reply within a tracing span.
 async fn ask<T>(address: SocketAddr, report: impl Future<Output = Result<T, Error>>) -> Answer<T> {
     let span = debug_span!("ask", otel.kind = "client", %address, otel.status_description = Empty);
     match within(span, report, Error::reason).await {
@@ -357,7 +357,7 @@ fn askable(facts: &PodFacts, address: Option<SocketAddr>) -> Option<SocketAddr> 
     address.filter(|_| facts.phase == Phase::Running)
 }
 
-/// What the caches say, with nobody asked yet.
+/// Builds an observation from the caches alone, without querying any pod.
 fn read(caches: &Caches, pipeline: &Pipeline) -> Observation {
     Cached::read(caches, pipeline).observation(caches, pipeline)
 }
@@ -405,7 +405,7 @@ fn selected(slices: &[Arc<EndpointSlice>]) -> BTreeSet<IpAddr> {
         .collect()
 }
 
-/// The pods of one component, also those on their way out.
+/// The pods of one component, including terminating ones.
 pub(super) fn pods(
     caches: &Caches,
     namespace: &str,

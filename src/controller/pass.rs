@@ -1,9 +1,9 @@
-//! One pass over one Pipeline: looks, plans, and has the plan carried out and reported.
+//! One reconcile of one Pipeline: observes, plans, applies the plan and reports the result.
 //!
-//! A Duke's `+switch-master` interrupts a pass that is still asking: slices, labels and status follow
-//! the switch at once, without waiting for a turn, and the pass begins anew.
+//! A Duke's `+switch-master` interrupts a reconcile that is still observing. The slices, labels and status are then updated
+//! immediately, ahead of the queue, and the reconcile starts again.
 //!
-//! A pass that changes nothing leaves a [`Snapshot`], from which the next ones start.
+//! A reconcile that changes nothing leaves a [`Snapshot`], from which later ones start.
 
 use std::{
     collections::BTreeSet,
@@ -38,7 +38,7 @@ use crate::{
     render::one_pod::Stage,
 };
 
-/// Passes until there is nothing more to follow; says when to look again.
+/// Reconciles until no master change is pending, and returns when to reconcile next.
 pub(super) async fn pass(key: &NamespacedName, context: &Context) -> Result<Action, Error> {
     let group = group(&context.groups, key);
     let mut may_be_poll = true;
@@ -63,7 +63,7 @@ pub(super) async fn pass(key: &NamespacedName, context: &Context) -> Result<Acti
                 () = group.changed.notified(), if is_poll => continue,
                 turn = turns.acquire() => match turn {
                     Ok(turn) => Some(turn),
-                    // The operator ends.
+                    // The operator is shutting down.
                     Err(_) => return Ok(Action::await_change()),
                 },
             }
@@ -91,10 +91,10 @@ pub(super) async fn pass(key: &NamespacedName, context: &Context) -> Result<Acti
     }
 }
 
-/// Finalizers of the cluster's own garbage collector: with one of these, what a Pipeline owns goes before it.
+/// The garbage collector's finalizers. With one of these, the owned objects are deleted or orphaned before the Pipeline disappears.
 const OF_GARBAGE_COLLECTION: [&str; 2] = ["foregroundDeletion", "orphan"];
 
-/// Whose finalizers keep a Pipeline that was deleted, and its group with it; nothing for all others.
+/// The finalizers that block a Pipeline's deletion and so keep its group running. `None` if the deletion is not blocked.
 fn kept_by(pipeline: &ObjectMeta) -> Option<String> {
     let finalizers = pipeline.finalizers.clone().unwrap_or_default();
     let goes = |one: &String| OF_GARBAGE_COLLECTION.contains(&one.as_str());
@@ -107,7 +107,7 @@ fn goes_on(pipeline: &ObjectMeta) -> bool {
     pipeline.deletion_timestamp.is_none() || kept_by(pipeline).is_some()
 }
 
-/// The cached Pipeline; none once its group goes with it.
+/// The cached Pipeline, unless it is being deleted and no finalizer blocks that.
 pub(super) fn served(found: Option<&Guarded>) -> Result<Option<&Pipeline>, Error> {
     let pipeline = found.map(|it| it.0.as_ref()).transpose();
     let pipeline = pipeline.map_err(|source| Error::Unreadable {
@@ -139,7 +139,7 @@ pub(super) fn listen(
     context.listeners.follow(key, targets);
 }
 
-/// What a pass has derived from the caches, for a valid spec.
+/// What a reconcile derives from the caches, for a valid spec.
 struct Inputs {
     desired: DesiredState,
     cached: Cached,
@@ -147,7 +147,7 @@ struct Inputs {
     time: Timestamp,
 }
 
-/// One Pipeline at one moment.
+/// The context of one reconcile.
 struct Pass<'a> {
     key: &'a NamespacedName,
     context: &'a Context,
@@ -198,7 +198,7 @@ impl Pass<'_> {
         )
     }
 
-    /// Slices, labels and status after a switch.
+    /// Updates the slices, labels and status after a master change.
     async fn follow_switch(&self) -> Result<(), Error> {
         match self.desired_state() {
             Ok(desired) => {
@@ -229,11 +229,12 @@ impl Pass<'_> {
         self.announce(&self.sparing_orphans(plan)).await
     }
 
-    /// Writes the slices and then the labels, and beside them the status: each is right by itself. Slices lead clients to the new
-    /// master; labels and events set others to work, who would keep the API server from them.
+    /// Writes the slices and then the labels, concurrently with the status; each write is valid without the others. Slices come
+    /// first because they route clients to the new master. Labels and events trigger other controllers, whose requests would
+    /// delay them.
     async fn announce(&self, plan: &Plan) -> Result<(), Error> {
         let executor = self.executor(None);
-        // What it learns is forgotten: the pass that follows asks for the same and learns it again.
+        // Discard the outcomes: the next reconcile repeats any failed request and records it then.
         let mut state = self.group.state().clone();
         let (Execution { errors, .. }, reported) = futures::join!(
             executor.execute(&plan.steps, &mut state, Instant::now()),
@@ -244,7 +245,7 @@ impl Pass<'_> {
         complete(plan, errors)
     }
 
-    /// A whole pass; nothing if a switch interrupted it.
+    /// Runs a full reconcile. Returns `None` if it must start again, as after a master change.
     async fn full_pass(&self) -> Result<Option<Action>, Error> {
         let caches = &self.context.caches;
         let spec = &self.pipeline.spec;
@@ -287,7 +288,7 @@ impl Pass<'_> {
         }
     }
 
-    /// A pass that starts from a snapshot; nothing if it has to begin again.
+    /// Reconciles from a snapshot. Returns `None` if the reconcile must start again.
     async fn poll(&self, mut snapshot: Box<Snapshot>) -> Result<Option<Action>, Error> {
         let Snapshot {
             basis,
@@ -319,7 +320,7 @@ impl Pass<'_> {
         decided.await.map(Some)
     }
 
-    /// Asks everything that a plan needs to know; nothing if a switch interrupted it.
+    /// Collects everything that the planner needs. Returns `None` if a master change interrupted it.
     async fn look(
         &self,
         requirements: &Requirements,
@@ -505,7 +506,7 @@ impl Pass<'_> {
         observed
     }
 
-    /// Looks for what the cluster's controllers complain of, while pods are missing or do not start.
+    /// Adds Kubernetes' warning events while pods are missing or do not start.
     async fn collect_warnings(
         &self,
         requirements: &Requirements,
@@ -529,7 +530,7 @@ impl Pass<'_> {
         observed
     }
 
-    /// Asks about nodes from which data pods have vanished, if that decides on a seeding.
+    /// Checks the nodes from which data pods have vanished, if a bootstrap depends on them.
     async fn ask_kubelets(
         &self,
         requirements: &Requirements,
@@ -554,7 +555,7 @@ impl Pass<'_> {
         observed
     }
 
-    /// Says why a spec is not followed, and goes on serving the group that exists.
+    /// Keeps serving the existing group, and reports why its spec is not applied.
     async fn keep(
         &self,
         why: Halt<'_>,
@@ -591,7 +592,7 @@ impl Pass<'_> {
             return Ok(());
         }
         let executor = self.executor(credentials);
-        // The memory is not locked while requests are under way.
+        // Work on a copy, so that the lock is not held during requests.
         let mut state = self.group.state().clone();
         let Execution {
             done,
@@ -601,9 +602,9 @@ impl Pass<'_> {
             .execute(&plan.steps, &mut state, Instant::now())
             .await;
         *self.group.state() = state;
-        // Each was done whatever became of the others, and of the status.
+        // Completed steps get their events even if other steps or the status write fail.
         report::publish_steps(&self.event_sink(), &done).await;
-        // A seeding has written the status that goes with it. That of a plan which was left would tell of what is not done.
+        // A bootstrap step has already written the status. The status of an abandoned plan would describe work that was not done.
         if !plan.records_seed() && !is_overtaken {
             self.write_status(&executor, plan).await?;
             self.publish_changes(plan).await;
@@ -614,7 +615,7 @@ impl Pass<'_> {
         complete(plan, errors)
     }
 
-    /// A Pipeline that was deleted takes nothing back: what `--cascade=orphan` has left would go with it after all.
+    /// Drops adoptions if the Pipeline is being deleted. Objects that `--cascade=orphan` released would otherwise be deleted with it.
     fn sparing_orphans(&self, mut plan: Plan) -> Plan {
         if self.pipeline.metadata.deletion_timestamp.is_some() {
             plan.steps.retain(|step| !step.action.adopts());
@@ -622,8 +623,8 @@ impl Pass<'_> {
         plan
     }
 
-    /// Asks the API server. What `--cascade=orphan` has left may be seen before the Pipeline's deletion is: taken back by that
-    /// Pipeline it would be deleted after all.
+    /// Confirms with the API server that the Pipeline is not being deleted. The caches may show objects that `--cascade=orphan`
+    /// released before they show the deletion, and adopting those objects would delete them.
     async fn is_still_there(&self) -> Result<bool, Error> {
         let (namespace, name) = self.key;
         let pipelines = Api::<Pipeline>::namespaced(self.context.client.clone(), namespace);
@@ -643,8 +644,8 @@ impl Pass<'_> {
             .is_some_and(|it| is_same(&it.metadata) && it.metadata.deletion_timestamp.is_none()))
     }
 
-    /// Answers a human's order when the status says what came of it, and takes it away. Whoever waits for that finds the
-    /// answer; one that is told twice counts as one event.
+    /// Publishes the answer to a user's request, and then removes its annotation. The status is written first, so a user who
+    /// waits for the removal finds the result. A repeated answer counts as one event.
     async fn answer(
         &self,
         executor: &Executor<'_>,
@@ -700,7 +701,7 @@ impl Pass<'_> {
     }
 }
 
-/// The Secrets that a spec refers to and others write.
+/// The names of the externally managed Secrets that a spec refers to.
 fn named_secrets(spec: &PipelineSpec, names: &Names) -> Vec<String> {
     let password = spec.auth.as_ref().and_then(|auth| auth.secret.as_ref());
     let users = spec.auth.iter().flat_map(|auth| &auth.users);

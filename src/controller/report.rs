@@ -1,7 +1,7 @@
-//! Tells the world what came of a plan: status, events, metrics, logs.
+//! Reports the result of a plan in the status, events, metrics and logs.
 //!
-//! The status is written only when it differs from what is there, and over the version it was
-//! computed from: of two operators, the one that looked at something older is refused.
+//! The status is written only if it has changed, and conditional on the version that it was
+//! computed from. If two operators write, the one with the older observation is therefore rejected.
 
 use tracing::{debug, info, warn};
 
@@ -54,7 +54,7 @@ pub async fn write_status(
     }
     let (namespace, name) = (executor.namespace, executor.name);
     executor.metrics.show(namespace, name, after, plan.figures);
-    // A first master is no change, nor is the same pod at another address.
+    // Neither the first master nor the same pod at a new address counts as a change.
     let [former, present] = [before, after].map(event::last_pod);
     if event::has_new_master(before, after) && !former.is_empty() && former != present {
         executor.metrics.master_changed(namespace, name);
@@ -62,7 +62,7 @@ pub async fn write_status(
     Ok(())
 }
 
-/// Says in events what a status that was written tells otherwise than the one before.
+/// Publishes events for the differences between the previous and the newly written status.
 pub async fn publish_changes(
     sink: &EventSink<'_>,
     before: &PipelineStatus,
@@ -82,14 +82,14 @@ pub async fn publish_changes(
     }
 }
 
-/// Says which of the steps that were taken a human would want to know of.
+/// Publishes events for the completed steps that matter to users.
 pub async fn publish_steps(sink: &EventSink<'_>, steps: &[&Step]) {
     for event in steps.iter().filter_map(|step| event::of_step(step)) {
         publish(sink, event).await;
     }
 }
 
-/// Says how a human's order was answered.
+/// Publishes the answer to a user's request.
 pub async fn publish_answer(sink: &EventSink<'_>, answer: &OrderAnswer) {
     send(sink.recorder, &event::of_answer(answer), &sink.subject).await;
 }

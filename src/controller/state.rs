@@ -1,7 +1,7 @@
-//! What the operator keeps of one Pipeline between two reconciles.
+//! The in-memory state of one Pipeline between reconciles.
 //!
-//! Only what saves requests or measures how long something has lasted. All of it may be lost at
-//! any time, by a restart or a takeover, without a wrong decision: at worst a reconcile waits again.
+//! It holds only timers and results that save requests. A restart or a change of leader may lose it at any time without causing a
+//! wrong decision: at worst, a wait starts again.
 
 use std::{
     collections::BTreeMap,
@@ -51,8 +51,8 @@ pub struct ReconcileState {
 }
 
 impl ReconcileState {
-    /// Marks claims that were there before the StatefulSet. One that was written from a copy has the labels of those that it
-    /// makes, and may be of the same second as the Pipeline.
+    /// Marks the PVCs that existed before the StatefulSet as inherited. A PVC restored from a copy has the same labels as one
+    /// that the StatefulSet creates, and may date from the same second as the Pipeline.
     pub fn mark_older_claims(&mut self, observed: &mut Observation, names: &Names) {
         let stateful_set = ObjectId {
             kind: Kind::StatefulSet,

@@ -54,7 +54,7 @@ impl Executor<'_> {
             }
             ServerCommand::SetTls { directives } => {
                 let told = node::set_together(address, user, directives, limit).await;
-                // The kubelet may take a minute to bring the files; it is asked again until they are there.
+                // The kubelet can take a minute to update the files. The command is repeated until the server accepts it.
                 told.or_else(|error| error.answer().map(|_| ()).ok_or(error))
             }
             ServerCommand::SetUser {

@@ -1,11 +1,11 @@
-//! Why a step could not be taken, and what that means for the next pass.
+//! The errors of steps, and their classification for retries, metrics and the status.
 
 use crate::{
     kubernetes::error::{is_budget_spent, is_conflict, is_denied_by_rbac, is_gone},
     redis_client,
 };
 
-/// Why a step could not be taken.
+/// Why a step failed.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The API server refused, or could not be reached.
@@ -13,12 +13,12 @@ pub enum Error {
     Api {
         /// The kind of step.
         step: &'static str,
-        /// What it was about.
+        /// The object of the request.
         target: String,
-        /// The API server's words.
+        /// The API server's error.
         source: Box<kube::Error>,
     },
-    /// An object of the name that we want belongs to somebody else.
+    /// An object with the desired name has another owner.
     #[error(
         "{target} already exists and does not belong to this Pipeline: {why}. The operator \
          will not modify it; use another name in the Pipeline, or delete the object if nothing uses it"
@@ -26,10 +26,10 @@ pub enum Error {
     Foreign {
         /// Its kind and name.
         target: String,
-        /// Why it is not ours, a clause.
+        /// A clause that explains why it does not belong to this Pipeline.
         why: String,
     },
-    /// The cluster has no such kind of objects.
+    /// The kind's CRD is not installed.
     #[error(
         "the operator cannot create {target} because its CRD is not installed; install the \
          CRD, or disable the feature in the spec"
@@ -38,18 +38,18 @@ pub enum Error {
         /// Its kind and name.
         target: String,
     },
-    /// There are no credentials yet to talk to servers with.
+    /// The operator has no credentials for the servers yet.
     #[error("{step} needs credentials that do not exist yet")]
     NoCredentials {
         /// The kind of step.
         step: &'static str,
     },
-    /// A data node or Duke refused, or could not be reached.
+    /// A server or Duke rejected the command, or could not be reached.
     #[error("{step} failed")]
     Server {
         /// The kind of step.
         step: &'static str,
-        /// What the server said or did.
+        /// The server's reply, or the connection error.
         source: redis_client::Error,
     },
 }
@@ -70,7 +70,7 @@ impl Error {
         }
     }
 
-    /// Whether the server did not even answer.
+    /// Whether the step failed without a reply from the server.
     pub(super) fn is_unresponsive(&self) -> bool {
         match self {
             Self::Server { source, .. } => source.answer().is_none(),
@@ -81,7 +81,8 @@ impl Error {
         }
     }
 
-    /// Whether the world merely moved on since it was observed: look again, nothing is wrong.
+    /// Whether the step failed only because its observation is out of date. The next reconcile
+    /// resolves that.
     #[must_use]
     pub fn is_stale(&self) -> bool {
         match self {
@@ -89,7 +90,7 @@ impl Error {
                 is_conflict(source) || is_gone(source) || is_budget_spent(source)
             }
             Self::Server { source, .. } => {
-                // The lists of a Duke are other ones by now, or not yet settled.
+                // The Duke's membership lists have changed, or have not settled yet.
                 let moved = |text: &str| text.starts_with("STALE") || text.starts_with("EARLY");
                 matches!(source, redis_client::Error::Changed { .. })
                     || source.answer().is_some_and(moved)
@@ -98,7 +99,7 @@ impl Error {
         }
     }
 
-    /// What people have to know of it; the API server's words in full.
+    /// The message for users, including the API server's complete response.
     #[must_use]
     pub fn in_full(&self) -> String {
         match self {

@@ -1,4 +1,4 @@
-//! What came of a step, as far as the next pass has to know.
+//! Records the outcome of each step in the `ReconcileState`, so that later reconciles back off and report refusals.
 
 use std::time::Instant;
 
@@ -12,9 +12,9 @@ use crate::{
     render::ApplicationUser,
 };
 
-/// Keeps in mind when a request to the API server may be sent again.
+/// Records when a failed request to the API server may be retried.
 fn record_refusal(state: &mut ReconcileState, action: &Action, error: Option<&Error>, at: Instant) {
-    /// After so many conflicts in a row it is not the watch that is late.
+    /// More consecutive conflicts than this cannot be explained by a lagging watch, and are reported.
     const CONFLICTS_MAX: u32 = 5;
     let Some((target, content)) = action.request() else {
         return;
@@ -30,7 +30,7 @@ fn record_refusal(state: &mut ReconcileState, action: &Action, error: Option<&Er
         .saturating_add(1);
     let is_foreign = matches!(error, Error::Foreign { .. });
     let first = if is_foreign {
-        // That it is somebody else's is certain; all that can be waited for is that it goes.
+        // An early retry cannot help: the other owner's object has to be deleted first.
         backoff::LONGEST
     } else if error.is_stale() {
         backoff::STALE
@@ -54,7 +54,7 @@ fn record_refusal(state: &mut ReconcileState, action: &Action, error: Option<&Er
     state.outcomes.refusals.insert(target, refusal);
 }
 
-/// Keeps in mind what a step's outcome means for the next pass.
+/// Records a step's outcome for the next reconcile.
 pub(super) fn record_outcome(
     state: &mut ReconcileState,
     step: &Step,
@@ -115,7 +115,7 @@ fn record_attempt(
     value: &str,
     error: Option<&Error>,
 ) {
-    // A server that could not be reached, did not let us in, or has begun to load, is asked again; one that refused is not.
+    // Retry if the server was unreachable, rejected the login or is loading. Do not retry a value that it rejected.
     let refusal = error.map(|error| words_of(error).filter(|words| !is_for_now(words)));
     if refusal != Some(None) {
         let tried = Attempt {
@@ -126,7 +126,7 @@ fn record_attempt(
     }
 }
 
-/// Whether a server would refuse anything at the moment.
+/// Whether the error is temporary, and would be returned for any command.
 fn is_for_now(words: &str) -> bool {
     let beginnings = [
         "BUSY",
@@ -138,7 +138,7 @@ fn is_for_now(words: &str) -> bool {
     beginnings.iter().any(|begin| words.starts_with(begin))
 }
 
-/// What a server said that refused; nothing if it did not get to that.
+/// The server's error reply, if there was one.
 fn words_of(error: &Error) -> Option<String> {
     match error {
         Error::Server { source, .. } => source.answer().map(str::to_owned),
@@ -149,8 +149,8 @@ fn words_of(error: &Error) -> Option<String> {
     }
 }
 
-/// Keeps in mind which rights of a user a server does not take. That it takes others is no news of those: the former
-/// ones are told again whenever a password changes meanwhile.
+/// Records the ACL rules that a server rejected for a user. Success with different rules does not clear the record, because the
+/// previous rules are sent again whenever a password changes.
 fn record_rights(
     state: &mut ReconcileState,
     setting: Setting,
@@ -174,7 +174,7 @@ fn record_rights(
     }
 }
 
-/// What a server said that does not take a rule of a user. Everything else that it may say passes.
+/// The server's error reply, if it rejected an ACL rule. All other errors count as temporary.
 fn refused_rule(error: &Error) -> Option<&str> {
     let Error::Server { source, .. } = error else {
         return None;

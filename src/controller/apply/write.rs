@@ -1,4 +1,4 @@
-//! The steps that are requests to the API server, one each; what was written is in the caches at once.
+//! Executes the steps that are requests to the API server. Each response updates the caches immediately.
 
 use jiff::Timestamp;
 use kube::{
@@ -39,7 +39,7 @@ fn resized(revision: &str) -> Value {
 }
 
 impl Executor<'_> {
-    /// Takes away exactly the pod that was decided on.
+    /// Evicts or deletes a pod, but only if it still has the observed uid.
     async fn delete_pod(&self, name: &str, uid: &str, removal: &Removal) -> Result<(), Error> {
         let writer = self.writer();
         let taken = match removal {
@@ -162,7 +162,7 @@ impl Executor<'_> {
         done.map(|()| Reply::Rewritten(Deviations::default()))
     }
 
-    /// Writes down at a pod when its files were asked for: kubelets renew the files of a pod that changes.
+    /// Annotates a pod with the time of the request. Any change to a pod causes its kubelet to refresh the mounted files.
     async fn renew_files(&self, name: &str, uid: &str, at: Timestamp) -> Result<(), Error> {
         let annotations = json!({ "annotations": { (label::FILES_REQUESTED): at.to_string() } });
         let marked = self.writer().mark_pod(name, uid, annotations).await;
@@ -182,10 +182,10 @@ impl Executor<'_> {
         annotated.map_err(|source| refused("RefreshSlice", &id.to_string(), source))
     }
 
-    /// Replaces the status of one version of the Pipeline. A patch would cost the API server half as much again.
+    /// Replaces the status, conditional on `resource_version`. A patch would cost the API server 50% more.
     ///
     /// # Errors
-    /// When the API server refuses, above all because the Pipeline has changed meanwhile.
+    /// If the API server rejects the write, usually because the Pipeline has changed.
     pub async fn write_status(
         &self,
         step: &'static str,
@@ -194,7 +194,7 @@ impl Executor<'_> {
     ) -> Result<Pipeline, Error> {
         let known = self.caches.pipelines.get(self.namespace, self.name);
         let known = known.and_then(|known| known.0.clone().ok());
-        // What has left the cache is gone or has changed: the API server says which.
+        // If the Pipeline is not cached, it was deleted or has changed, and the API server reports which.
         let mut whole = known.unwrap_or_else(|| Pipeline::new(self.name, PipelineSpec::default()));
         whole.metadata.resource_version = Some(resource_version.to_owned());
         whole.status = Some(status.clone());
@@ -213,10 +213,10 @@ impl Executor<'_> {
         Ok(written)
     }
 
-    /// Takes a human's order off the Pipeline, if it is still the one that was answered.
+    /// Removes a request annotation from the Pipeline, if it still has the value that was answered.
     ///
     /// # Errors
-    /// When the API server refuses, above all because the Pipeline has changed meanwhile.
+    /// If the API server rejects the write, usually because the Pipeline has changed.
     pub async fn remove_order(&self, annotation: &str, value: &str) -> Result<(), Error> {
         let known = self.caches.pipelines.get(self.namespace, self.name);
         let Some(version) = known

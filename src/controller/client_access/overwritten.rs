@@ -1,8 +1,8 @@
-//! Passwords that were written over in a user's Secret. Pure.
+//! Keeps a password valid for a day after it was overwritten in a user's Secret. Pure.
 //!
-//! Whoever rotates a Secret in place, as secret managers do, has clients that come with the former password until they are
-//! restarted. Servers do not tell which password a client used, so it stays valid for a day. A key that the spec names no
-//! more takes all its passwords along at once: that is the way to shut somebody out.
+//! When a Secret is rotated in place, as secret managers do, clients keep using the previous password until they restart. Servers
+//! do not report which password a client used, so the operator relies on a fixed grace period. Removing a key from the spec
+//! revokes all of its passwords immediately.
 
 use std::{collections::BTreeMap, fmt};
 
@@ -17,14 +17,14 @@ use crate::{
     render::{client, user::rotation::end_of_former},
 };
 
-/// Key of the Secret of all users: a [`PasswordHistory`], so that any operator goes on with it. Nobody mounts it.
+/// The key of the [`PasswordHistory`] in the users Secret, where it survives a change of operator. No pod mounts it.
 pub const HISTORY_JSON: &str = "history.json";
-/// How many former passwords of one key are valid at most; the oldest goes first.
+/// The most previous passwords that stay valid for one key. The oldest is dropped first.
 const FORMER_MAX: usize = 24;
 /// In seconds.
 const HOUR: i64 = 3600;
 
-/// What has stood in the keys that a spec names: by user, then by `key K of Secret/S`.
+/// The current and previous passwords of the keys that a spec names: by user, then by `key K of Secret/S`.
 #[derive(Clone, Default, Deserialize, Eq, PartialEq, Serialize)]
 pub struct PasswordHistory(BTreeMap<String, BTreeMap<String, KeyHistory>>);
 
@@ -32,7 +32,7 @@ pub struct PasswordHistory(BTreeMap<String, BTreeMap<String, KeyHistory>>);
 #[derive(Clone, Deserialize, Eq, PartialEq, Serialize)]
 struct KeyHistory {
     present: String,
-    /// The oldest first, each with its end in seconds since 1970.
+    /// Oldest first, each with its expiry in seconds since 1970.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     former: Vec<(String, i64)>,
 }
@@ -44,9 +44,9 @@ pub struct Source<'a> {
     pub user: &'a str,
     /// The Secret's name.
     pub secret: &'a str,
-    /// Its keys that hold them.
+    /// The keys that hold the passwords.
     pub keys: &'a [String],
-    /// What is in it now.
+    /// The Secret's current content.
     pub reading: Reading,
 }
 
@@ -58,7 +58,7 @@ impl fmt::Debug for PasswordHistory {
 }
 
 impl PasswordHistory {
-    /// What the Secret of all users says; nothing if somebody has damaged that.
+    /// Reads the history from the users Secret. A damaged history counts as empty.
     #[must_use]
     pub fn of(secret: &Secret) -> Self {
         let text = secret.data.as_ref().and_then(|data| data.get(HISTORY_JSON));
@@ -67,13 +67,13 @@ impl PasswordHistory {
         read.filter(is_whole).unwrap_or_default()
     }
 
-    /// What that Secret is to say; nothing if the spec names no key.
+    /// The JSON to store in that Secret. `None` if the spec names no key.
     #[must_use]
     pub fn json(&self) -> Option<Vec<u8>> {
         serde_json::to_vec(self).ok().filter(|_| !self.0.is_empty())
     }
 
-    /// The history up to `now`, of these users alone. One whose Secret cannot be used stays as it was.
+    /// Advances the history to `now`, and drops the users that are not in `sources`. A user whose Secret is unusable keeps its entry.
     #[must_use]
     pub fn continued(mut self, sources: &[Source<'_>], now: Timestamp) -> Self {
         let users = sources.iter().map(|source| {
@@ -97,7 +97,7 @@ impl PasswordHistory {
         Self(users.collect())
     }
 
-    /// Lets a user log in with its former passwords, too.
+    /// Adds a user's previous passwords to `access`.
     pub fn admit(&self, user: &str, access: &mut ClientAccess) {
         if let (Some(keys), ClientAccess::Hashes(hashes)) = (self.0.get(user), access) {
             let former = keys.values().flat_map(|key| &key.former);
@@ -105,7 +105,7 @@ impl PasswordHistory {
         }
     }
 
-    /// Which former passwords are still valid, until when, and how to end that; a sentence, if there are any.
+    /// A message that lists the previous passwords' expiry times and explains how to revoke them. `None` if there are none.
     #[must_use]
     pub fn notice(&self) -> Option<String> {
         let ends = self.keys().filter_map(|(name, key)| {
@@ -135,7 +135,7 @@ impl KeyHistory {
         let mut former = Vec::new();
         if let Some(before) = before {
             former.clone_from(&before.former);
-            // At the full hour, so that passes agree on it before it is written down.
+            // Round up to a full hour, so that reconciles compute the same expiry until it is stored.
             let until = end_of_former(now).saturating_add(HOUR - 1) / HOUR * HOUR;
             former.push((before.present.clone(), until));
         }
@@ -144,7 +144,7 @@ impl KeyHistory {
         Self { present, former }
     }
 
-    /// Whether all of it can stand in an ACL file: no server starts with anything else.
+    /// Whether every hash is valid in an ACL file. An invalid one would prevent servers from starting.
     fn is_whole(&self) -> bool {
         let is_digit = |digit: u8| matches!(digit, b'0'..=b'9' | b'a'..=b'f');
         let former = self.former.iter().map(|(hash, _)| hash);

@@ -1,5 +1,4 @@
-//! The passwords of an application's user: those of its Secret, and while they cannot be had, those that
-//! are in force. Pure.
+//! Decides the passwords of an application user: those in its Secret or, while that is unusable, the active ones. Pure.
 
 use super::passwords;
 use crate::{
@@ -8,18 +7,18 @@ use crate::{
     render::{ApplicationUser, client},
 };
 
-/// How servers are to have a user, and why that is not what the spec asks for, if so.
+/// The desired definition of a user, and why it differs from the spec, if it does.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct UserDecision {
-    /// The user; nothing as long as its passwords were never known.
+    /// The user. `None` if its passwords have never been readable.
     pub user: Option<ApplicationUser>,
-    /// The user as servers know it that start now, if they do.
+    /// The user's definition in the ACL file that servers start with, if it has one.
     pub in_file: Option<ApplicationUser>,
-    /// What is missing: for programs, and as a sentence with the remedy.
+    /// Why the spec cannot be applied yet: a reason, and a message with the remedy.
     pub missing: Option<(Reason, String)>,
 }
 
-/// The passwords of a user of the Dukes. If they cannot be had, returns those `in_force` and why.
+/// The passwords of a user of the Dukes. If they are unusable, returns `in_force` and the reason.
 pub(crate) fn at_dukes(
     user: &DukeUser,
     named: &Reading,

@@ -1,9 +1,7 @@
-//! Which certificate a group is to have, and what it goes on with while that cannot be had. Pure, but
-//! for the random numbers of new keys.
+//! Selects a group's certificate, and keeps the active one while the desired one is unusable. Pure, except that new keys are random.
 //!
-//! Pods never mount a Secret of the user's: what is in it is tried first, as clients would try it, and
-//! then copied into one of ours. So a Secret that is half written, expired, of another group, or gone
-//! changes nothing that works.
+//! Pods never mount a user's Secret. The operator first verifies its content as a client would, and then copies it into a Secret
+//! of its own. A Secret that is incomplete, expired, meant for another group or deleted therefore cannot break a working group.
 
 use std::{collections::BTreeSet, fmt, net::IpAddr, sync::Arc};
 
@@ -27,31 +25,31 @@ mod own;
 
 pub use crate::controller::plan::input::tls::{DesiredTls, Offer};
 
-/// Of a certificate that a user brings it is said so many hours before that it expires.
+/// How long before a user-supplied certificate expires the operator warns.
 const WARNING_HOURS: i64 = 7 * 24;
 
-/// What a group's Secrets said last, for when something happens to them.
+/// The last known content of a group's TLS Secrets, in case they are deleted or damaged.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Known {
     bundle: Option<Bundle>,
     own: own::Kept,
-    /// How servers were reached.
+    /// The last client configuration for connecting to servers.
     client: Option<Tls>,
 }
 
-/// What there is to decide from.
+/// The inputs of the decision.
 pub struct Facts<'a> {
     /// The names of the group's objects.
     pub names: &'a Names,
     /// Its namespace.
     pub namespace: &'a str,
-    /// What the spec says.
+    /// `spec.tls`.
     pub spec: Option<&'a TlsSpec>,
     /// The Secret that the spec names.
     pub named: &'a Reading,
     /// The Secret that pods mount.
     pub mounted: Option<&'a Secret>,
-    /// The Secret with the authority that is kept for the group.
+    /// The Secret with the CA that the operator keeps for the group.
     pub authority: Option<&'a Secret>,
     /// The group's pods.
     pub pods: &'a [Arc<Pod>],
@@ -68,20 +66,20 @@ impl fmt::Debug for Facts<'_> {
     }
 }
 
-/// What came of it.
+/// The desired TLS state, and how to connect to the group now.
 #[derive(Debug)]
 pub struct Decision {
-    /// What plans look at; nothing for a group that has nothing to do with TLS.
+    /// The planner's input. `None` if neither the spec nor any pod uses TLS.
     pub desired_tls: Option<DesiredTls>,
-    /// The authority to keep, if the operator issues the certificate.
+    /// The CA to store, if the operator issues the certificate.
     pub authority: Option<Authority>,
-    /// Who issues it by cert-manager.
+    /// The cert-manager issuer, if the spec names one.
     pub issuer: Option<IssuerRef>,
-    /// How servers are reached that speak TLS already.
+    /// The client configuration for servers that already use TLS.
     pub client: Option<Tls>,
 }
 
-/// Decides; `known` is what was decided last.
+/// Selects the certificate. `known` holds the previous result, and is updated.
 #[must_use]
 pub fn decide(facts: &Facts<'_>, known: &mut Known) -> Decision {
     let (speaking, plain) = by_volume(facts.pods);
@@ -102,7 +100,7 @@ pub fn decide(facts: &Facts<'_>, known: &mut Known) -> Decision {
     let spec = facts.spec.cloned().unwrap_or_default();
     let name = spec.written_by_others(facts.names);
     let offer = match (facts.spec, &name) {
-        // Until nobody relies on TLS any more there has to be a certificate.
+        // The group needs a certificate until no pod uses TLS any more.
         (None, _) if is_lost && facts.authority.is_some() => {
             own::issue(facts, present.as_ref(), &mut known.own)
         }
@@ -148,7 +146,7 @@ pub fn decide(facts: &Facts<'_>, known: &mut Known) -> Decision {
     }
 }
 
-/// What to do about a certificate in the Secret `name`, which others write, if it expires soon.
+/// A warning with a remedy, if the externally managed certificate in the Secret `name` expires soon.
 fn warning(facts: &Facts<'_>, spec: &TlsSpec, name: &str, offer: &Offer) -> Option<String> {
     let at = facts.now + WARNING_HOURS.hours();
     if try_out(facts, offer, spec.client_auth, at) != Err(Fault::Expired) {
@@ -163,7 +161,7 @@ fn warning(facts: &Facts<'_>, spec: &TlsSpec, name: &str, offer: &Offer) -> Opti
     ))
 }
 
-/// How the operator reaches a group that speaks TLS. Without a certificate it asks only those who do not yet.
+/// The operator's TLS client for a group. Without a certificate, it can reach only the `plain` pods, which do not use TLS yet.
 fn client(
     facts: &Facts<'_>,
     shown: Option<&Offer>,
@@ -188,7 +186,7 @@ fn client(
 }
 
 impl Decision {
-    /// The Pipeline with pods that have certificates, or have none, whatever its spec says of that.
+    /// A copy of the Pipeline whose `spec.tls` is set exactly if its pods should mount a certificate now.
     #[must_use]
     pub(super) fn in_pods(&self, pipeline: &Pipeline, has_served: bool) -> Pipeline {
         let desired_tls = self.desired_tls.as_ref();
@@ -201,7 +199,7 @@ impl Decision {
     }
 }
 
-/// Decides how a Pipeline is encrypted, from what pods mount now and the authority that is kept for it.
+/// Decides a Pipeline's TLS state from the mounted Secret and the Secret with the group's CA.
 pub(super) fn of(
     pipeline: &Pipeline,
     caches: &Caches,
@@ -224,7 +222,7 @@ pub(super) fn of(
     decide(&facts, known)
 }
 
-/// The Secret with the certificate that others write.
+/// Reads the Secret with the certificate that a user or cert-manager provides.
 fn named_certificate(pipeline: &Pipeline, caches: &Caches, names: &Names) -> Reading {
     let tls = pipeline.spec.tls.as_ref();
     let Some(name) = tls.and_then(|tls| tls.written_by_others(names)) else {
@@ -243,7 +241,7 @@ fn all_pods(caches: &Caches, namespace: &str, names: &Names) -> Vec<Arc<Pod>> {
         .collect()
 }
 
-/// The uids of the pods that have the volume, and the addresses of those that have not.
+/// The uids of the pods that mount the TLS volume, and the addresses of those that do not.
 fn by_volume(pods: &[Arc<Pod>]) -> (BTreeSet<String>, BTreeSet<IpAddr>) {
     let has_volume = |pod: &Pod| {
         let spec = pod.spec.as_ref();
@@ -266,14 +264,14 @@ fn by_volume(pods: &[Arc<Pod>]) -> (BTreeSet<String>, BTreeSet<IpAddr>) {
     (speaking, plain)
 }
 
-/// What to do when cert-manager does not do its part.
+/// The remedy when cert-manager does not issue or renew the certificate.
 fn see_certificate(facts: &Facts<'_>) -> String {
     let (name, namespace) = (facts.names.data(), facts.namespace);
     format!("check cert-manager's progress with kubectl describe certificate {name} -n {namespace}")
 }
 
-/// Whether cert-manager wrote a Secret for this issuer. One of an earlier issuer, or of a group of before, stays until it has
-/// written another.
+/// Whether cert-manager wrote the Secret for this issuer. A Secret from an earlier issuer or group remains until cert-manager
+/// overwrites it.
 fn is_issued_by(secret: &Secret, issuer: &IssuerRef) -> bool {
     let annotations = secret.metadata.annotations.as_ref();
     let says = |name: &str, value: &String| {
@@ -284,7 +282,7 @@ fn is_issued_by(secret: &Secret, issuer: &IssuerRef) -> bool {
     says("name", name) && says("kind", kind) && says("group", group)
 }
 
-/// The certificate in a Secret that others write, or what is wrong with it.
+/// Reads and verifies the certificate in an externally managed Secret.
 fn read(facts: &Facts<'_>, name: &str) -> Result<Offer, (Reason, String)> {
     let unusable = |why: String| (Reason::CertificateUnusable, why);
     let issuer = facts.spec.and_then(|spec| spec.issuer_ref.as_ref());

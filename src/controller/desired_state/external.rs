@@ -1,4 +1,4 @@
-//! Adds the addresses of the live external Services to what certificates and the binding are made from.
+//! Adds the addresses of the live external Services to the inputs of certificates and binding Secrets.
 
 use std::sync::Arc;
 

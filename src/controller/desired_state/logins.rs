@@ -1,4 +1,4 @@
-//! Who may log in besides the group's own, by the Secrets that a spec names and by what is in force.
+//! Decides the logins of clients and application users, from the Secrets that the spec names and the active passwords.
 
 use std::collections::BTreeMap;
 
@@ -26,24 +26,24 @@ use crate::{
     },
 };
 
-/// What is in force.
+/// The group's active credentials.
 pub(super) struct Present<'a> {
     pub(super) passwords: &'a Passwords,
-    /// The Secret of all users, or what it was if it is gone: it is written again with everybody who was in it.
+    /// The users Secret, or its last known version if it was deleted, so that it is recreated with all of its users.
     pub(super) users: Option<&'a Secret>,
-    /// Whether the Secret is there that tells clients the password that was made for them.
+    /// Whether the Secret that publishes the generated client password exists.
     pub(super) is_told: bool,
     /// Whether clients may rely on the group.
     pub(super) has_served: bool,
 }
 
-/// Who may log in.
+/// The logins that the group should accept.
 pub(super) struct DesiredLogins {
-    /// As an ordinary client.
+    /// Access for the `default` user.
     pub(super) clients: Decision,
-    /// How applications do that.
+    /// The login to publish in the binding Secret.
     pub(super) login: Login,
-    /// As a user of an application, by name.
+    /// The application users, by name.
     pub(super) users: BTreeMap<String, UserDecision>,
     pub(super) history: PasswordHistory,
     pub(super) bindings: Bindings,
@@ -98,7 +98,7 @@ pub(super) fn of(
     let mut users = users.collect();
     let bindings = bindings::of(caches, resolved, present.passwords.rotation(), &mut users);
     if let Some(desired) = user::restricted(resolved, &clients.access) {
-        // A file with a rule that they do not know keeps servers from starting, so a new group grants nothing at first.
+        // An unknown rule in the ACL file prevents servers from starting, so a new group grants nothing at first.
         let closed = (!present.has_served).then(|| ApplicationUser {
             access: desired.access.clone(),
             rights: "-@all".to_owned(),

@@ -1,4 +1,4 @@
-//! The objects that a Pipeline has, as a plan wants them at this moment.
+//! Renders a Pipeline's objects from its desired state and the planner's decisions.
 
 use std::{collections::BTreeMap, net::IpAddr, sync::Arc};
 
@@ -75,7 +75,7 @@ impl Routing {
 }
 
 impl DesiredState {
-    /// What applications are told, if that is known: of a group that is to be encrypted not before it has a certificate.
+    /// The content of the binding Secret. `None` while the password is unknown, or the group awaits its first certificate.
     fn binding<'a>(&'a self, input: &'a RenderInput) -> Option<Binding<'a>> {
         if !self.resolved.binding || self.awaits_certificate(input.tls.as_ref()) {
             return None;
@@ -231,7 +231,7 @@ fn render_slices(resolved: &Resolved, routing: &Routing, endpoints: &Endpoints) 
         dukes,
         exporters,
     } = endpoints;
-    // A slice's family is fixed when it is made, so it is not made before it is known.
+    // A slice's address family is immutable, so wait until it is known.
     let any = dukes.iter().chain(exporters).next();
     let Some(family) = routing
         .family

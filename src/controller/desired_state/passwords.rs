@@ -1,4 +1,5 @@
-//! The passwords of a Pipeline as an operator has them in mind, and what the Secret says of them.
+//! Keeps a group's internal passwords in memory, so that a deleted or edited users Secret can be
+//! restored.
 
 use std::sync::Arc;
 
@@ -14,24 +15,24 @@ use crate::{
     },
 };
 
-/// The passwords of a Pipeline as they were seen last, for when something happens to its Secret.
+/// The last known passwords of a Pipeline.
 #[derive(Clone, Debug, PartialEq)]
 pub struct KnownPasswords {
     passwords: Passwords,
-    /// The Secret as it was seen last, before anybody changed a password in it.
+    /// The last version of the Secret in which no password had been tampered with.
     secret: Arc<Secret>,
-    /// Whether a server has accepted the operator's.
+    /// Whether a server has accepted the operator's password.
     have_worked: bool,
-    /// Who could log in as an ordinary client.
+    /// The last decision on client access.
     clients: Option<ClientAccess>,
 }
 
 impl KnownPasswords {
-    /// The passwords to go on with, and what is to be said of them, from those in mind and those in
-    /// the Secret.
+    /// Chooses between the remembered passwords and those in the Secret, and reports any
+    /// difference.
     ///
-    /// Passwords that a server has accepted stay, whatever stands in the Secret. Others give way to
-    /// the Secret while there is one: somebody may have put the right one back.
+    /// Passwords that a server has accepted are kept, whatever the Secret contains. Otherwise an
+    /// existing Secret wins, because a user may have restored the correct one.
     pub(super) fn settle(
         kept: &mut Option<Self>,
         secret: Option<&Arc<Secret>>,
@@ -42,7 +43,7 @@ impl KnownPasswords {
             .as_ref()
             .filter(|kept| kept.have_worked || secret.is_none());
         let have_worked = in_use.is_some_and(|kept| kept.have_worked);
-        // Drawn even when nothing is missing: random bytes cost less than a second path.
+        // Generated even when no password is missing, which is cheaper than a second code path.
         let random = rand::random();
         let written = secret.map(|secret| Written::of(secret));
         let known = Known {
@@ -78,21 +79,21 @@ impl KnownPasswords {
         (passwords, status)
     }
 
-    /// Who can log in as an ordinary client: as it was decided last, or after a start of the operator
-    /// by the Secret that servers start with.
+    /// The active client access: the last decision or, after an operator restart, the content of
+    /// the users Secret.
     pub(super) fn clients(kept: Option<&Self>, secret: Option<&Secret>) -> Option<ClientAccess> {
         let decided = kept.and_then(|kept| kept.clients.clone());
         decided.or_else(|| access_in_force(secret?))
     }
 
-    /// Notes who can.
+    /// Records the decision on client access.
     pub(super) fn decide_clients(kept: &mut Option<Self>, access: &ClientAccess) {
         if let Some(kept) = kept {
             kept.clients = Some(access.clone());
         }
     }
 
-    /// The Secret as it was, to be put back when nothing can be rendered from the spec.
+    /// The last intact Secret, to restore when the spec is too invalid to render one.
     pub(super) fn secret(&self) -> Arc<Secret> {
         Arc::clone(&self.secret)
     }

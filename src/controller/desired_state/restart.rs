@@ -1,4 +1,4 @@
-//! Keeps a restart request in force after its annotation is removed or reverted.
+//! Keeps a restart request active after its annotation is removed or reverted.
 //!
 //! `kubectl replace` and Flux remove annotations that the manifest lacks. That must not count as another request.
 

@@ -1,4 +1,4 @@
-//! What the agent of a data pod tells: which passwords everybody in the pod goes by, and where its data comes from.
+//! Requests to a data pod's agent: which passwords the pod uses, where its data comes from, and help with a switchover.
 
 use std::{collections::BTreeMap, net::SocketAddr};
 
@@ -11,12 +11,12 @@ use crate::{
     redis_client::{Credentials, Error},
 };
 
-/// What an agent says of its pod's passwords.
+/// An agent's report on its pod's passwords.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct PodPasswords {
-    /// What tells the agent's from others. The files with which the server starts are of the same time, or newer.
+    /// Identifies the passwords that the agent uses. The server's startup files are at least as recent.
     pub fingerprint: String,
-    /// Whether there is an exporter that reads its password only when it is started, and has the one before.
+    /// Whether an exporter that reads its password only at startup still has the previous one.
     pub exporter_is_behind: bool,
 }
 
@@ -30,16 +30,16 @@ impl PodPasswords {
     }
 }
 
-/// Where a server's data comes from, as it was noted beside that.
+/// The origin of a server's data, from the `lineage` file that the agent keeps in the data directory.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Lineage {
-    /// Whether the server was master of the newest stream of writes: a log of it has all that was written there.
+    /// Whether the server was the master of the newest replication stream. Its AOF then has all writes of that stream.
     pub was_master: bool,
-    /// Whether it kept a log of all writes.
+    /// Whether the server kept an AOF.
     pub kept_log: bool,
-    /// The names of the streams, the newest first.
+    /// The replication IDs, newest first.
     pub streams: Vec<String>,
-    /// Up to which offset the data has these streams, at least.
+    /// A lower bound on the data's offset in each stream.
     pub reached: BTreeMap<String, u64>,
     /// Whether the data ends at that offset of the newest stream.
     pub end: LineageEnd,
@@ -48,19 +48,19 @@ pub struct Lineage {
 /// What is known of where a server's data ends.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub enum LineageEnd {
-    /// It may go on behind what is noted.
+    /// The data may extend beyond the recorded offset.
     #[default]
     Unknown,
-    /// Its server was stopped there, in good order.
+    /// The server shut down cleanly at that offset.
     Stopped,
-    /// The same, and it has not crashed since it was last in touch with a master. With the run ids of the last processes since
-    /// the crash before that; none if the agent is too old to say.
+    /// The server shut down cleanly, and has not crashed since it was last connected to a master. Holds the run IDs of the latest
+    /// processes since its last crash, which an old agent does not report.
     Intact(Vec<String>),
 }
 
 impl Lineage {
-    /// Reads `master log c=107 b:107 a`: role, what is kept, and streams, with `:` how far they were reached, or `=` where the
-    /// data ends. The word `intact` and run ids may follow.
+    /// Parses `master log c=107 b:107 a`: the role, the kind of persistence, and the replication IDs. `:` precedes an offset that
+    /// was reached, and `=` the offset at which the data ends. The word `intact` and run IDs may follow.
     #[must_use]
     pub fn read(page: &str) -> Option<Self> {
         let intact = page.split_once(" intact");
@@ -86,7 +86,7 @@ impl Lineage {
         Some(lineage)
     }
 
-    /// Whether the server was stopped in good order, and has not crashed since the process with this run id.
+    /// Whether the server shut down cleanly, and has not crashed since the process with this run ID.
     #[must_use]
     pub fn is_intact_since(&self, run_id: Option<&str>) -> bool {
         let LineageEnd::Intact(ids) = &self.end else {
@@ -109,7 +109,7 @@ pub(super) async fn lineage(pod: &PodFacts, credentials: Option<&Credentials>) -
     ask(pod, credentials, "/lineage", Lineage::read).await
 }
 
-/// Asks the agent of a pod, by TLS if its server is asked so. One of an earlier version answers that it does not know.
+/// Fetches a page from a pod's agent, over TLS if the pod is probed over TLS. An older agent returns 404 for an unknown page.
 pub(super) async fn ask<T>(
     pod: &PodFacts,
     credentials: Option<&Credentials>,

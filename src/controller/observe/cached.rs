@@ -71,7 +71,7 @@ impl Cached {
         let old_pods = if are_old { data.to_vec() } else { Vec::new() };
         let status = pipeline.status.as_ref();
         if are_old && status.is_none_or(|it| it.master.is_none() && it.last_master.is_none()) {
-            // A reapplied Pipeline starts anew. It would otherwise record its predecessor's master and data as its own.
+            // A recreated Pipeline must ignore these pods, or it would record its predecessor's master and data as its own.
             (data, dukes) = Default::default();
         }
         let master_slices = master_slices(caches, namespace, &names);
@@ -102,7 +102,7 @@ impl Cached {
         }
     }
 
-    /// Gives an observation that was made with the outline these objects instead.
+    /// Replaces the outline in an observation with the complete objects.
     pub(crate) fn complete(&self, observed: &mut Observation) {
         observed.live.clone_from(&self.live);
         observed.master_slices.clone_from(&self.master_slices);

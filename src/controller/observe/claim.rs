@@ -1,7 +1,8 @@
-//! Which volume claims are a Pipeline's, and whether their volumes may hold data.
+//! Finds a Pipeline's PVCs, and determines whether their volumes may hold data.
 //!
-//! Found by name, `<template>-pipeline-<NAME>-<N>`: that is how a StatefulSet finds them. Labels it
-//! sets only on those that it makes, so a restored one carries other labels or none.
+//! PVCs are matched by name, `<template>-pipeline-<NAME>-<N>`, as a StatefulSet matches them. A
+//! StatefulSet labels only the PVCs that it creates, so a restored PVC may have other labels or
+//! none.
 
 use std::collections::BTreeMap;
 
@@ -21,17 +22,17 @@ use crate::{
     render::stateful_set::requested_size,
 };
 
-/// A volume claim, as far as it tells of data.
+/// What the planner needs to know about a PVC.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct ClaimFacts {
     /// Its name.
     pub name: String,
-    /// What tells it from a later claim of the same name.
+    /// Distinguishes it from a later PVC of the same name.
     pub uid: String,
-    /// Whether it may hold data from before this Pipeline: it is older, or its StatefulSet did not make
-    /// it, as with a volume that was restored.
+    /// Whether it may hold data from before this Pipeline: it is older, or was not created by the
+    /// StatefulSet, as with a restored volume.
     pub inherited: bool,
-    /// Whether it goes with the pod that uses it: somebody has deleted it.
+    /// Whether it is being deleted, and will disappear with its pod.
     pub leaving: bool,
     /// Whether a scale-down left it, so that other claims have the later writes.
     pub(crate) superseded: bool,
@@ -100,7 +101,7 @@ pub(super) fn of(caches: &Caches, pipeline: &Pipeline, names: &Names) -> BTreeMa
     by_ordinal(found.collect(), template(pipeline), names)
 }
 
-/// What the volume is called in the spec, which pods mount.
+/// The name of the data volume in the spec.
 fn template(pipeline: &Pipeline) -> &str {
     pipeline.spec.pipeline.volume_name().unwrap_or(DATA_VOLUME)
 }
@@ -115,7 +116,7 @@ fn by_ordinal(
         facts.volume.has_template_name =
             facts.name == format!("{template}-{}", names.pod(*ordinal));
     }
-    // The last one of an ordinal stays.
+    // Collecting keeps the last entry for each ordinal, so sort the template's PVC last.
     found.sort_by_key(|(_, facts)| facts.volume.has_template_name);
     found.into_iter().collect()
 }
@@ -126,7 +127,7 @@ fn ordinal(claim: &PersistentVolumeClaim, names: &Names) -> Option<u16> {
     ordinal.parse().ok()
 }
 
-/// A StatefulSet gives the claims that it makes the labels of its selector.
+/// Whether a PVC lacks the selector labels, which a StatefulSet puts on every PVC that it creates.
 fn is_foreign(claim: &PersistentVolumeClaim, names: &Names) -> bool {
     label::selector(names.pipeline(), Component::Data)
         .iter()

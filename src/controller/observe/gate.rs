@@ -1,4 +1,6 @@
-//! What the agents report of their gates. Only a group that has or wants one is asked.
+//! Reads the agents' reports on their gates, which hold replies until replicas confirm the write.
+//!
+//! Only groups that have a gate, or whose spec asks for one, are queried.
 
 use std::collections::BTreeMap;
 

@@ -17,7 +17,7 @@ use crate::{api::Phase, redis_client::Credentials};
 const IN_TROUBLE: Duration = Duration::from_secs(2);
 /// How long an answer is reused while the group is ready.
 const AT_REST: Duration = Duration::from_mins(2);
-/// How long an agent may delay a pass. Incidents only explain, so a late answer is dropped.
+/// How long an agent may delay a reconcile. Incidents only explain failures, so a late answer is dropped.
 const TIMEOUT: Duration = Duration::from_millis(250);
 
 /// What happened to a server.

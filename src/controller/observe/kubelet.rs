@@ -1,8 +1,9 @@
-//! Asks whether the kubelet of a node lives: it is the one that stops the processes of a pod that was
-//! removed. Asked only when a group without a master misses a data node that ran there.
+//! Checks whether a node's kubelet is alive, because only the kubelet stops the processes of a
+//! deleted pod.
 //!
-//! A kubelet renews the Lease of its node every ten seconds; the node's condition is true for up to
-//! a minute after its last word.
+//! The check runs only when a group has no master and one of its recorded data pods has vanished
+//! from that node. It reads the node's Lease, which the kubelet renews every ten seconds, because
+//! the `Ready` condition stays true for up to a minute after the last heartbeat.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -15,22 +16,22 @@ use crate::kubernetes::request::Api;
 
 /// Where kubelets keep their Leases.
 const LEASES: &str = "kube-node-lease";
-/// The taint by which an administrator says that a node is shut down.
+/// The taint with which an administrator declares that a node is shut down.
 const OUT_OF_SERVICE: &str = "node.kubernetes.io/out-of-service";
 
 /// What is known of a node's kubelet.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Kubelet {
-    /// The node is Ready; the time of its last word, which changes with every word.
+    /// The node is Ready.
     Ready {
-        /// As the kubelet wrote it.
+        /// The Lease's renewal time, which changes with every heartbeat.
         renewed: String,
     },
     /// The node is not Ready.
     NotReady,
-    /// The Node was removed, or tainted out of service: somebody vouches that nothing runs there.
+    /// The Node was deleted or tainted as out of service, which asserts that nothing runs there.
     Gone,
-    /// It could not be found out, and why.
+    /// The state could not be read, for this reason.
     Unknown(String),
 }
 

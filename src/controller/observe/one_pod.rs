@@ -22,9 +22,9 @@ use crate::{
 
 /// How long one read of a Node serves all groups on it. The operator may get Nodes, but not watch them.
 const REUSE: Duration = Duration::from_secs(5);
-/// The same after the API server has refused the read.
+/// How long a refusal by the API server is reused.
 const REUSE_REFUSAL: Duration = Duration::from_mins(5);
-/// How the taints begin with which autoscalers and termination handlers announce a drain.
+/// The prefixes of the taints with which autoscalers and termination handlers announce a drain.
 const DRAIN_TAINTS: [&str; 4] = [
     "ToBeDeletedByClusterAutoscaler",
     "aws-node-termination-handler/",

@@ -1,6 +1,6 @@
-//! Whether it is the operator that is cut off, from other nodes' pods but not from the API server. Pure.
+//! Detects that the operator is partitioned from other nodes' pods, although it still reaches the API server. Pure.
 //!
-//! It would keep its Lease and hear of no new master, while a standby on another node could keep Services right.
+//! Such an operator would keep its Lease but miss master changes, while a standby on another node could keep the Services correct.
 
 use std::collections::BTreeSet;
 
@@ -8,7 +8,7 @@ use super::{Answer, Observation, PodFacts};
 use crate::redis_client::Error;
 
 impl Observation {
-    /// Whether somebody is heard from half of the nodes whose kubelets call pods of the group ready. Nothing if none was asked.
+    /// Whether a pod responded on at least half of the nodes that have Ready pods of the group. `None` if no such pod was queried.
     #[must_use]
     pub fn is_in_reach(&self) -> Option<bool> {
         let data = self.data.iter().map(|pod| contact(&pod.facts, &pod.answer));
@@ -25,7 +25,7 @@ impl Observation {
     }
 }
 
-/// The node of a ready pod that was asked, and whether it answered, be it with an error.
+/// The node of a Ready pod that was queried, and whether the pod responded, even with an error.
 fn contact<'a, T>(facts: &'a PodFacts, answer: &Answer<T>) -> Option<(&'a str, bool)> {
     let is_heard = match answer {
         Answer::NotAsked => return None,

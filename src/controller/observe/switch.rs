@@ -1,7 +1,7 @@
-//! The look that follows a Duke's `+switch-master`: at the caches, and at the Dukes until the one has answered that made the
-//! new master.
+//! The fast observation after a Duke publishes `+switch-master`.
 //!
-//! That one knows all that is recorded of a switch. The others may be busy, or lost with the former master's node.
+//! It reads the caches and queries the Dukes, but waits only for the Duke that led the master change. That Duke reports
+//! everything that the status records. The others may be busy, or lost with the former master's node.
 
 use std::time::Duration;
 
@@ -67,8 +67,8 @@ pub(crate) async fn observe_dukes(
     observed
 }
 
-/// Asks again with the normal limit if no Duke responded in time. One has just published the switch,
-/// so the operator itself was slow, and a whole pass would first have to wait for its turn.
+/// Asks again with the normal limit if no Duke responded in time. One has just published the switch, so the operator itself was
+/// slow, and a full reconcile would first have to wait in the queue.
 async fn with_retry<F: Future<Output = Vec<Answer<DukeReport>>>>(
     ask: impl Fn(Duration) -> F,
 ) -> Vec<Answer<DukeReport>> {
@@ -79,8 +79,8 @@ async fn with_retry<F: Future<Output = Vec<Answer<DukeReport>>>>(
     ask(ANSWER_LIMIT).await
 }
 
-/// The answers in the order of the questions, as far as they are there when a Duke says that it has made a master in an epoch
-/// after the `recorded` one; all of them if none does.
+/// Collects the replies, in request order, until a Duke reports that it promoted a master in an epoch after `recorded`. If none
+/// does, waits for all replies.
 async fn until_leader_answers(
     asked: impl Iterator<Item = impl Future<Output = Answer<DukeReport>>>,
     recorded: Option<i64>,

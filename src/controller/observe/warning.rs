@@ -1,8 +1,8 @@
-//! What the cluster's own controllers complain of in events, where nothing else says it: a
-//! StatefulSet whose pods are not admitted (a quota, a `LimitRange`), a PVC that is not provisioned, a pod whose volumes do not come.
+//! Reads Kubernetes' warning events for problems that appear nowhere else: a StatefulSet whose pods are rejected (by a quota or
+//! `LimitRange`), a PVC that is not provisioned, or a pod whose volumes do not mount.
 //!
-//! Events are listed of single objects, only while pods are missing or do not start, and ever more
-//! seldom while nothing changes: a group at rest costs the API server nothing.
+//! Events are listed per object, with backoff, and only while pods are missing or do not start. An idle group therefore causes no
+//! requests.
 
 use std::{
     collections::BTreeMap,
@@ -18,13 +18,13 @@ use tracing::debug;
 use super::{ClaimFacts, Observation, Phase, PodFacts};
 use crate::{api::names::Names, kubernetes::request::Api};
 
-/// How long something may be under way before its events are looked at.
+/// How long an object may be pending before its events are listed.
 const GRACE: Duration = Duration::from_secs(3);
-/// The first pause between two looks; each is twice as long as the one before.
+/// The first pause between two listings. It doubles each time.
 const PAUSE: Duration = Duration::from_secs(5);
-/// The longest pause between two looks.
+/// The longest pause between two listings.
 const PAUSE_MAX: Duration = Duration::from_mins(1);
-/// How many objects are looked at in one pass.
+/// The most objects whose events one reconcile lists.
 const SUBJECTS_MAX: usize = 4;
 /// How long the API server may take.
 const LIMIT: Duration = Duration::from_secs(2);
@@ -42,11 +42,11 @@ const PROGRESS: [&str; 7] = [
 /// What is known of one object's warnings.
 #[derive(Clone, Debug)]
 pub struct Warning {
-    /// When to look again.
+    /// When to list its events again.
     next: Instant,
     /// The pause after that.
     pause: Duration,
-    /// What was found.
+    /// The latest warning.
     found: Option<String>,
 }
 
@@ -67,7 +67,7 @@ pub(crate) fn claim_subject(claim: &ClaimFacts) -> String {
     format!("PersistentVolumeClaim/{}", claim.name)
 }
 
-/// Objects with which something is under way, by uid, with what people call them.
+/// The uids and display names of the objects that are pending.
 #[must_use]
 pub fn subjects(observed: &Observation, names: &Names) -> Vec<(String, String)> {
     let stateful_set = observed.stateful_set(names);
@@ -94,7 +94,7 @@ pub fn subjects(observed: &Observation, names: &Names) -> Vec<(String, String)> 
     all.take(SUBJECTS_MAX).collect()
 }
 
-/// Looks at the events of the objects whose turn it is; returns what is known of all of them.
+/// Lists the events of the subjects that are due, and returns the latest result for every subject.
 pub async fn ask(
     client: &Client,
     namespace: &str,
@@ -124,7 +124,7 @@ pub async fn ask(
     join_all(asked).await.into_iter().collect()
 }
 
-/// What is complained of, as sentences.
+/// The warnings as messages, each prefixed with its object's name.
 #[must_use]
 pub fn messages(subjects: &[(String, String)], known: &BTreeMap<String, Warning>) -> Vec<String> {
     subjects

@@ -1,7 +1,7 @@
-//! Which changes of a status and which steps are worth an event, and with what words. Pure.
+//! Decides which steps and status changes get a Kubernetes event, and words those events. Pure.
 //!
-//! One event for each decision, and one for each state that a person must know of when it begins or
-//! changes its cause. What merely takes its time makes none.
+//! Each decision gets one event. A state that needs a user's attention gets one when it begins or its cause changes. Ordinary
+//! progress gets none.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::runtime::events::{Event, EventType};
@@ -19,10 +19,10 @@ use crate::{
 
 pub use pipeline_model::controller::event::{OF_STEPS, SWITCHOVER_REFUSED};
 
-/// The longest note that the API server takes.
+/// The longest note that the API server accepts.
 const NOTE_MAX: usize = 1_000;
 
-/// The event of a step that was taken, if it is one that a person would want to know of.
+/// The event for a completed step, if it matters to users.
 #[must_use]
 pub fn of_step(step: &Step) -> Option<Event> {
     let [
@@ -48,7 +48,7 @@ pub fn of_step(step: &Step) -> Option<Event> {
         Action::Api(ApiRequest::FinishResize(..)) => "ResizedPod",
         Action::Api(ApiRequest::ExpandClaim(..) | ApiRequest::GrowClaim(..)) => "ExpandingVolume",
         Action::Api(ApiRequest::DeletePod { .. }) => replaced_pod,
-        // What came of it is told when it is so: the master has changed.
+        // The result gets its own event once the master has changed.
         Action::Duke(_, DukeCommand::FailOver { .. }) => moving_master,
         Action::Api(ApiRequest::RecordSeed { .. }) if step.cause == Cause::DataLoss => {
             return Some(event(EventType::Warning, "DataLost", &step.why));
@@ -59,7 +59,7 @@ pub fn of_step(step: &Step) -> Option<Event> {
     Some(event(EventType::Normal, reason, &step.why))
 }
 
-/// The event of an answer to what a human ordered.
+/// The event for the answer to a user's request.
 #[must_use]
 pub fn of_answer(answer: &OrderAnswer) -> Event {
     let (type_, reason) = match (answer.annotation, answer.granted) {
@@ -72,7 +72,7 @@ pub fn of_answer(answer: &OrderAnswer) -> Event {
     event(type_, reason, &answer.note)
 }
 
-/// The event of a Pipeline that the schema lets pass and this operator cannot read.
+/// The event for a Pipeline that the CRD accepts but this operator cannot parse.
 #[must_use]
 pub fn of_unreadable(error: &str) -> Event {
     let note = format!(
@@ -83,7 +83,7 @@ pub fn of_unreadable(error: &str) -> Event {
     event(EventType::Warning, "Unreadable", &note)
 }
 
-/// Whether a status tells of another master than the one before.
+/// Whether the master's address differs between two statuses.
 #[must_use]
 pub fn has_new_master(before: &PipelineStatus, after: &PipelineStatus) -> bool {
     let address = |status: &PipelineStatus| Some(status.last_master.as_ref()?.address.clone());
@@ -96,17 +96,17 @@ pub fn last_pod(status: &PipelineStatus) -> &str {
     status.last_master.as_ref().map_or("", |last| &last.pod)
 }
 
-/// What a status says of its master, in a sentence.
+/// The message of the condition `MasterAvailable`.
 fn of_master(status: &PipelineStatus) -> &str {
     find(status, ConditionType::MasterAvailable).map_or("", |known| &known.message)
 }
 
-/// Whether a status names a master, or names none only since that is being moved.
+/// Whether a status has a master, or lacks one only because of a switchover.
 fn has_living_master(status: &PipelineStatus) -> bool {
     status.master.is_some() || find(status, ConditionType::SwitchingOver).is_some()
 }
 
-/// The events that a change of status is worth.
+/// The events for a change of the status.
 #[must_use]
 pub fn of_change(before: &PipelineStatus, after: &PipelineStatus) -> Vec<Event> {
     let mut events = Vec::new();
@@ -158,8 +158,7 @@ pub fn of_change(before: &PipelineStatus, after: &PipelineStatus) -> Vec<Event> 
     events
 }
 
-/// The event of a condition that has turned into something a person must know of, or has another
-/// cause than before.
+/// The event for a condition that now needs a user's attention, or whose cause has changed.
 fn of_condition(
     before: &PipelineStatus,
     after: &PipelineStatus,
@@ -184,7 +183,7 @@ fn of_condition(
     }
     let reason = Reason::of(known)?;
     let is_first = is_new_reason && role == Role::Advisory;
-    // A new group has no master for a while, and that is no news.
+    // A new group has no master at first, which needs no warning.
     let has_past = after.last_master.is_some() && after.phase != Some(Phase::Pending);
     let lacks_master = has_past
         && kind == ConditionType::MasterAvailable
@@ -206,7 +205,7 @@ fn of_condition(
     Some(event(type_, name, &known.message))
 }
 
-/// Whether a condition says that passwords or certificates, which were being changed, are in force everywhere now.
+/// Whether a condition shows that a change of passwords or certificates has just completed.
 fn has_come_into_force(before: &PipelineStatus, known: &Condition) -> bool {
     let kinds = [ConditionType::CredentialsApplied, ConditionType::TlsReady];
     let mut formers = kinds.into_iter().filter_map(|kind| find(before, kind));
@@ -218,10 +217,10 @@ fn find(status: &PipelineStatus, kind: ConditionType) -> Option<&Condition> {
     kind.find(&status.conditions)
 }
 
-/// An event.
+/// Builds an event.
 ///
-/// Events are counted instead of published again when they are alike in everything but their note.
-/// So the note is part of the action: what is said anew is a new event.
+/// The recorder merges events that differ only in their note. The action therefore includes a hash of the note, so that a
+/// different note is published as a new event.
 #[must_use]
 pub fn event(type_: EventType, reason: &str, note: &str) -> Event {
     let note: String = note.chars().take(NOTE_MAX).collect();

@@ -7,21 +7,21 @@ use std::{
 
 use crate::redis_client::duke::Member;
 
-/// An order to move the master to a pod, from when it was first seen until it is answered.
+/// A switchover request, from when it was first seen until it is answered.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct SwitchoverOrder {
-    /// As it was written.
+    /// The annotation's value.
     pub order: String,
     /// When it was first seen.
     pub since: Instant,
-    /// Whether a Duke was asked to follow it.
+    /// Whether a Duke was asked to execute it.
     pub asked: bool,
-    /// Why the Duke that was asked last did not, in its words.
+    /// The error from the last Duke that was asked.
     pub refusal: Option<String>,
 }
 
 impl SwitchoverOrder {
-    /// One that was just seen.
+    /// A request that was first seen at `since`.
     #[must_use]
     pub fn new(order: &str, since: Instant) -> Self {
         Self {
@@ -33,30 +33,30 @@ impl SwitchoverOrder {
     }
 }
 
-/// A time in which one node holds a majority of the Dukes.
+/// A period in which one node holds a majority of the Dukes.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Crowding {
-    /// When it began, or a Duke was last made anew because of it.
+    /// When it began, or a Duke was last evicted because of it.
     pub since: Instant,
-    /// How often one was.
+    /// The number of those evictions.
     pub attempts: u32,
 }
 
-/// What a node had said when a data node of record was first missed there.
+/// The state of a node when a recorded data pod was first found missing from it.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Missed {
-    /// When its kubelet had renewed its Lease, if it was asked.
+    /// The renewal time of the kubelet's Lease, if that was read.
     pub renewed: Option<String>,
     /// The uids of the group's pods that ran there.
     pub running: BTreeSet<String>,
 }
 
-/// Pods that were scaled away, and how far the master had written when they were found gone: they have confirmed no more.
+/// Pods that were scaled away, with the master's position when they were found gone. They confirmed no later write.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Departure {
     /// The pods' uids.
     pub pods: Vec<String>,
-    /// The master's stream of writes.
+    /// The master's replication ID.
     pub history: String,
     /// Its offset.
     pub offset: u64,
@@ -65,20 +65,20 @@ pub struct Departure {
 /// The progress of a bootstrap, a switchover and a membership change.
 #[derive(Clone, Debug, Default)]
 pub struct MasterState {
-    /// Since when the group has nobody who could be master without a seeding.
+    /// Since when the group has needed a bootstrap to get a master.
     pub leaderless_since: Option<Instant>,
-    /// Since when a majority of Dukes holds the master for lost and makes nobody master in its place.
+    /// Since when a majority of the Dukes has considered the master down without promoting a replica.
     pub unfit_since: Option<Instant>,
-    /// Who has left and is of record still, where writes are confirmed.
+    /// The pods that were scaled away but still count as witnesses of confirmed writes.
     pub departure: Option<Departure>,
-    /// What was tried against one node's holding a majority of the Dukes.
+    /// The attempts to spread Dukes that are concentrated on one node.
     pub crowding: Option<Crowding>,
-    /// The last generation that was begun, and its Dukes.
+    /// The last generation whose bootstrap has begun, and its Dukes.
     pub seeding: Option<(u64, Vec<Member>)>,
-    /// The order to move the master to a pod that is being followed.
+    /// The switchover request in progress.
     pub switchover: Option<SwitchoverOrder>,
-    /// What was known of the kubelets of vanished data nodes when these were first missed, by the
-    /// pod's uid: whatever is new was said after the pod was gone.
+    /// The state of each vanished data pod's node when the pod was first found missing, by the pod's uid. Any change shows that
+    /// the kubelet was alive after that.
     pub missed: BTreeMap<String, Missed>,
     /// The node IDs of a shard's servers that every other master was seen to know.
     pub(crate) joined: BTreeSet<String>,
@@ -89,7 +89,7 @@ pub struct MasterState {
 }
 
 impl MasterState {
-    /// Whether this generation was begun, and for these very Dukes.
+    /// Whether a bootstrap of this generation has begun, with exactly these Dukes.
     #[must_use]
     pub fn is_seeding(&self, generation: u64, members: &[Member]) -> bool {
         let begun = self.seeding.as_ref();

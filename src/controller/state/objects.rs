@@ -12,37 +12,38 @@ use crate::{
     kubernetes::{backoff::doubled, drift::baseline::Baselines, kind::ObjectId},
 };
 
-/// How often an object that somebody else keeps changing is put back before it is left alone.
+/// How many repairs of an object are tried before it counts as contested, and the operator backs
+/// off.
 const REPAIRS_MAX: u32 = 3;
 
-/// How long an object that somebody else keeps changing is left alone at first; twice as long when
-/// it was changed again after that.
+/// The first pause before a contested object is repaired again. It doubles with each further
+/// repair.
 const TRUCE: Duration = Duration::from_mins(1);
 
-/// How long it is left alone at most. What lies further apart has nothing to do with each other.
+/// The longest pause. Changes that are further apart count as unrelated.
 const LONGEST_TRUCE: Duration = Duration::from_mins(10);
 
-/// An object that was not as wanted although it was written so, and what we did about it.
+/// An object that was changed after the operator wrote it, and the repairs so far.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Drift {
-    /// The field that differs now; nothing when it was as wanted at the last look.
+    /// The field that differs now. `None` if the object was correct at the last check.
     pub field: Option<String>,
-    /// How often it was put back without a long time of peace between.
+    /// The number of repairs without a long quiet period between them.
     pub repairs: u32,
-    /// When it was put back last.
+    /// When it was last repaired.
     pub repaired: Instant,
-    /// Whether the API server has yet to accept that.
+    /// Whether the API server has yet to accept that repair.
     pub is_pending: bool,
 }
 
 impl Drift {
-    /// Whether somebody changes it whenever we do.
+    /// Whether another client changes the object again after each repair.
     #[must_use]
     pub fn is_contested(&self) -> bool {
         self.repairs >= REPAIRS_MAX
     }
 
-    /// How long it is left alone after it was put back last.
+    /// The pause after the last repair.
     fn truce(&self) -> Duration {
         let again = self.repairs.saturating_sub(REPAIRS_MAX);
         doubled(TRUCE, again, LONGEST_TRUCE)
@@ -52,13 +53,13 @@ impl Drift {
 /// What is known about the owned objects.
 #[derive(Clone, Debug, Default)]
 pub struct ObjectsState {
-    /// Live objects that were compared with what was wanted: version and hash.
+    /// The live resource version and the desired hash at each object's last comparison.
     pub verified: BTreeMap<ObjectId, (String, String)>,
     /// The hash of each object as it was written last.
     pub written: BTreeMap<ObjectId, String>,
     /// What admission rewrote in the objects.
     pub(crate) baselines: Baselines,
-    /// Objects that somebody else changed.
+    /// The objects that another client has changed.
     pub drifts: BTreeMap<ObjectId, Drift>,
     /// Since when pods may have older files than the Secrets that they mount.
     pub stale_files_since: Option<Timestamp>,
@@ -73,10 +74,10 @@ impl ObjectsState {
         self.old_pods_since = (!observed.old_pods.is_empty()).then_some(since);
     }
 
-    /// Notes that a field of an object is not as it was written; says whether to write it again.
+    /// Records that a field was changed externally, and returns whether to repair it now.
     ///
-    /// Somebody who changes it whenever we do is not fought: after a few attempts the object is
-    /// left alone for a while.
+    /// After a few repairs the operator backs off, so that it does not fight another controller in
+    /// a loop.
     pub fn may_repair(&mut self, id: &ObjectId, field: String, now: Instant) -> bool {
         let drift = self.drifts.entry(id.clone()).or_insert(Drift {
             field: None,

@@ -11,24 +11,24 @@ use crate::{
     kubernetes::backoff::doubled,
 };
 
-/// How long what was said of kubelets is not asked for again; they renew their Leases every ten seconds.
+/// How long the kubelets' state is reused. They renew their Leases every ten seconds.
 const KUBELET_PAUSE: Duration = Duration::from_secs(1);
 
-/// The same while nothing changes, at most: a group may wait for a person for days.
+/// The longest reuse while nothing changes. A group may wait for a user for days.
 const LONGEST_KUBELET_PAUSE: Duration = Duration::from_secs(8);
 
-/// What was found out about nodes' kubelets.
+/// The result of the last check of the kubelets.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct KubeletProbe {
-    /// What each of them had said.
+    /// The state of each kubelet, by node name.
     pub found: BTreeMap<String, Kubelet>,
     at: Instant,
-    /// How often in a row the same was found.
+    /// How many consecutive checks have repeated this result.
     repeated: u32,
 }
 
 impl KubeletProbe {
-    /// What is found now, after what was `known`.
+    /// Records a new result. `known` is the previous one.
     #[must_use]
     pub fn of(found: BTreeMap<String, Kubelet>, known: Option<&Self>, now: Instant) -> Self {
         let same = known.filter(|known| known.found == found);
@@ -39,7 +39,7 @@ impl KubeletProbe {
         }
     }
 
-    /// Whether it still tells enough of these nodes.
+    /// Whether the result is recent enough, and covers these nodes.
     #[must_use]
     pub fn answers(&self, nodes: &[String], now: Instant) -> bool {
         let pause = doubled(KUBELET_PAUSE, self.repeated, LONGEST_KUBELET_PAUSE);
@@ -51,15 +51,15 @@ impl KubeletProbe {
 /// What earlier reconciles have observed. The planner only reads it.
 #[derive(Clone, Debug, Default)]
 pub struct Observations {
-    /// Whether the operator [reached](Observation::is_in_reach) the group when it last looked.
+    /// Whether the operator [reached](Observation::is_in_reach) the group in the last reconcile.
     pub is_in_reach: Option<bool>,
     /// Whether a request to one of its pods timed out then.
     pub(crate) is_unresponsive: bool,
-    /// What the cluster's controllers complain of, by the uid of the object.
+    /// The warning events of Kubernetes' controllers, by the uid of the object.
     pub warnings: BTreeMap<String, Warning>,
-    /// What was found when the kubelets of vanished data nodes were asked about last.
+    /// The last check of the kubelets of vanished data pods.
     pub kubelets: Option<KubeletProbe>,
-    /// Volume claims that were there before the group's StatefulSet was made, by uid.
+    /// The uids of the PVCs that existed before the group's StatefulSet.
     pub older_claims: BTreeSet<String>,
     /// What the agents reported last.
     pub(crate) incidents: Incidents,

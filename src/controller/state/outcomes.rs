@@ -9,23 +9,23 @@ use std::{
 use super::unkept::Unkept;
 use crate::kubernetes::{backoff::Refusal, kind::ObjectId};
 
-/// How long a data node is left alone that was told something about TLS: it may not have the files yet.
+/// The pause between two TLS commands for a server, which may not have the files yet.
 const TLS_PAUSE: Duration = Duration::from_secs(5);
 
-/// Orders to move a master that lie further apart have nothing to do with each other.
+/// Switchover requests that are further apart than this count as unrelated.
 const MOVES_APART: Duration = Duration::from_mins(5);
 
-/// A directive of one process of a data node.
+/// A directive of one server process.
 #[derive(Clone, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub struct Setting {
-    /// The process.
+    /// The run ID of the process.
     pub run_id: String,
     /// The directive.
     pub directive: String,
 }
 
 impl Setting {
-    /// An application's user, which a configuration file declares by the directive `user <name>`.
+    /// The setting for an application user, named like the directive `user <name>`.
     #[must_use]
     pub fn of_user(run_id: &str, name: &str) -> Self {
         Self {
@@ -35,30 +35,30 @@ impl Setting {
     }
 }
 
-/// What came of setting a directive.
+/// The result of setting a directive.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Attempt {
     /// The value that was sent.
     pub value: String,
-    /// The server's words if it refused.
+    /// The server's error reply, if it rejected the value.
     pub refusal: Option<String>,
 }
 
-/// An order to move the master that a Duke has taken.
+/// A switchover request that a Duke has accepted.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct AcceptedMove {
-    /// Where the master was.
+    /// The master's address at that time.
     pub from: SocketAddr,
-    /// Why it was to be moved; a sentence.
+    /// The reason for the switchover, as a sentence.
     pub why: String,
-    /// When the Duke took the order.
+    /// When the Duke accepted the request.
     pub at: Instant,
-    /// How many in a row were taken to move the master from there, this one included.
+    /// The number of consecutive accepted requests for this master, including this one.
     pub attempts: u32,
 }
 
 impl AcceptedMove {
-    /// Whether another order is for the same master, and of the same occasion.
+    /// Whether a new request is a retry of this one.
     #[must_use]
     pub fn is_repeated_by(&self, from: SocketAddr, now: Instant) -> bool {
         self.from == from && now.saturating_duration_since(self.at) < MOVES_APART
@@ -68,38 +68,38 @@ impl AcceptedMove {
 /// The results of earlier requests. The planner only reads them.
 #[derive(Clone, Debug, Default)]
 pub struct Outcomes {
-    /// The last status that was not kept as it was written.
+    /// The last status from which the API server dropped fields.
     pub unkept: Option<Box<Unkept>>,
-    /// When a Duke was last asked to move the master.
+    /// When a Duke was last asked for a switchover.
     pub failover_asked: Option<Instant>,
-    /// The last order to move the master that a Duke has taken, whoever wanted it.
+    /// The last switchover request that a Duke accepted, whether for a user or a rolling update.
     pub accepted_move: Option<AcceptedMove>,
     /// Directives that were set or refused.
     pub attempts: BTreeMap<Setting, Attempt>,
-    /// When data nodes were last told something about TLS.
+    /// When each server was last sent a TLS command.
     pub told_of_tls: BTreeMap<SocketAddr, Instant>,
-    /// Requests to the API server that were not accepted, by what they are about.
+    /// The requests that the API server did not accept, by target.
     pub refusals: BTreeMap<String, Refusal>,
-    /// How many passes in a row have failed.
+    /// The number of consecutive failed reconciles.
     pub failed_passes: u32,
 }
 
 impl Outcomes {
-    /// Notes that a data node was told something about TLS, and forgets those that may be told again.
+    /// Records that a server was sent a TLS command, and forgets those whose pause is over.
     pub fn note_told_of_tls(&mut self, server: SocketAddr, now: Instant) {
         self.told_of_tls
             .retain(|_, sent| now.saturating_duration_since(*sent) < TLS_PAUSE);
         self.told_of_tls.insert(server, now);
     }
 
-    /// Whether a data node may be told something about TLS again.
+    /// Whether a server may be sent another TLS command.
     #[must_use]
     pub fn may_tell_of_tls(&self, server: SocketAddr, now: Instant) -> bool {
         let sent = self.told_of_tls.get(&server);
         sent.is_none_or(|sent| now.saturating_duration_since(*sent) >= TLS_PAUSE)
     }
 
-    /// Whether an object of this Pipeline's names belongs to somebody else.
+    /// Whether the object with this name has another owner.
     #[must_use]
     pub fn is_foreign(&self, id: &ObjectId) -> bool {
         self.refusals

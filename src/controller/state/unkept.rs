@@ -1,9 +1,8 @@
-//! What the API server did not keep of a status.
+//! Detects that an older CRD prunes status fields, so that the operator does not repeat a write that cannot succeed.
 
 use crate::api::PipelineStatus;
 
-/// A status of which the API server kept less than was written: its definition of Pipelines is an older one. To write it
-/// again would change nothing.
+/// A status as it was written, and the smaller one that the API server stored because its CRD is older.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Unkept {
     written: PipelineStatus,
@@ -11,7 +10,7 @@ pub struct Unkept {
 }
 
 impl Unkept {
-    /// Compares what was written with what came back, as both are sent.
+    /// Compares the written and the returned status as JSON. `None` if they are equal.
     pub(in crate::controller) fn of(
         written: &PipelineStatus,
         kept: PipelineStatus,
@@ -21,7 +20,7 @@ impl Unkept {
         (sent != returned).then(|| Box::new(Self { written, kept }))
     }
 
-    /// Whether to write `after` over `before` would come to the same again.
+    /// Whether writing `after` over `before` would repeat the pruned write.
     pub(in crate::controller) fn is_repeated(
         &self,
         before: &PipelineStatus,

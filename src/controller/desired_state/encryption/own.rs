@@ -1,4 +1,6 @@
-//! The certificate of a group that has an authority of its own: when it is renewed, and how another authority takes over.
+//! Issues and renews the certificate of a group that has its own CA, and replaces that CA when it is old or lost.
+//!
+//! A new CA is published before it signs the group's certificate, so that clients have time to trust it.
 
 use jiff::ToSpan as _;
 
@@ -9,12 +11,12 @@ use crate::{
     render::tls::{self, Bundle},
 };
 
-/// A certificate is replaced so many hours before it expires.
+/// How long before its expiry a certificate is replaced.
 const RENEWAL_HOURS: i64 = 30 * 24;
-/// One of a former authority is kept for longer: clients have the time between the two to learn of the next one.
+/// The same margin for a certificate of the previous CA. Clients have the difference to pick up the new CA.
 const HANDOVER_HOURS: i64 = 14 * 24;
 
-/// What was made last, for when it is not in a Secret, yet or any more.
+/// The CA and certificate that were generated last, in case they are not yet or no longer in a Secret.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(super) struct Kept {
     authority: Option<Authority>,
@@ -27,7 +29,7 @@ impl Kept {
     }
 }
 
-/// A certificate of the group's own authority: the `present` one until it is to be renewed.
+/// A certificate from the group's own CA. The `present` one is kept until it is due for renewal.
 pub(super) fn issue(
     facts: &Facts<'_>,
     present: Option<&Bundle>,
@@ -48,7 +50,7 @@ pub(super) fn issue(
     kept.authority = Some(authority.clone());
     let mut authorities = vec![authority.certificate.clone()];
     if present.is_none() {
-        // Servers that run may still show a certificate of the authority before, and have to be asked.
+        // Running servers may still present a certificate of the previous CA, and the operator must be able to query them.
         let told = facts.authority.and_then(|it| tls::text(it, tls::AUTHORITY));
         let others = split(&told.unwrap_or_default()).into_iter();
         authorities.extend(others.filter(|one| *one != authority.certificate));
@@ -69,8 +71,8 @@ pub(super) fn issue(
     Ok(offer(issued))
 }
 
-/// The present certificate with one more authority, while the one that issued it is lost or old. Clients trust only that one
-/// until they have read of the `next`.
+/// The present certificate with `next` added to the trusted CAs, while its issuer is lost or old. Clients trust only that issuer
+/// until they have read the new bundle.
 fn handed_over(facts: &Facts<'_>, present: &Bundle, next: &Authority) -> Option<Offer> {
     let mut offer = Offer {
         certificate: present.certificate.clone(),
@@ -85,7 +87,7 @@ fn handed_over(facts: &Facts<'_>, present: &Bundle, next: &Authority) -> Option<
     Some(offer)
 }
 
-/// Whether it is good now, and in so many hours. One that was made under a wrong clock may begin later.
+/// Whether the certificate is valid both now and in `hours`. One issued under a wrong clock may not be valid yet.
 fn lasts(facts: &Facts<'_>, offer: &Offer, hours: i64) -> bool {
     let is_valid = |at| try_out(facts, offer, ClientAuth::Require, at).is_ok();
     is_valid(facts.now) && is_valid(facts.now + hours.hours()) && has_added_hosts(facts, offer)
