@@ -1,12 +1,12 @@
-//! Which replica of the operator works: a Lease, held by one.
+//! Leader election through a Lease, so that only one replica of the operator reconciles.
 //!
-//! [`Election`] is pure and judges by *local observation*: a lease has expired when its record has
-//! not changed for its duration as this process measured it. Times written by others are never
-//! compared with our clock, so a skewed clock can neither steal nor keep the lead. Every write
-//! carries the resourceVersion it was decided on, and creation is create-only; two replicas
-//! therefore cannot both win. [`Leader`] drives it. A holder that could not renew in time stops at once:
-//! whatever it had in mind must not reach the API after somebody else began. It goes on when it turns out
-//! that nobody did.
+//! [`Election`] is pure and relies on *local observation*: a lease has expired when its record has not changed for its duration,
+//! as measured by this process. Timestamps from other replicas are never compared with the local clock, so clock skew can neither
+//! take nor extend the lead. Every write is conditional on the `resourceVersion` that was read, and creation fails if the Lease
+//! exists, so two replicas cannot both win.
+//!
+//! [`Leader`] drives the election. A holder that fails to renew in time stops at once, because its writes must not reach the API
+//! server after another replica has taken over. It resumes if none has.
 
 use std::time::Duration;
 
@@ -17,24 +17,24 @@ pub use self::driver::{Leader, LeaseLost};
 mod driver;
 pub mod isolation;
 
-/// The times of the lease.
+/// The timing of the lease.
 ///
-/// At rest the holder writes once per `renew`, a standby reads once per `renew`; a standby takes
-/// over at most `lease + renew` after the holder died, at once when it left properly: it watches for that.
+/// In steady state, the holder writes and each standby reads once per `renew`. A standby takes over at most `lease + renew` after
+/// the holder dies. It watches the Lease, and so takes over at once after a clean release.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct LeaseTiming {
     /// How long an unchanged lease stays valid.
     pub lease: Duration,
-    /// How long the holder goes on without a successful renewal; shorter than `lease`.
+    /// How long the holder keeps leading without a successful renewal; shorter than `lease`.
     pub give_up: Duration,
-    /// Pause between two renewals, or between two looks of a standby.
+    /// The pause between two renewals, or between two reads by a standby.
     pub renew: Duration,
 }
 
 impl LeaseTiming {
-    /// Nine seconds: Dukes fail over without the operator and a standby updates the Services, so clients do not
-    /// wait for a takeover, and an API server that stalls for some seconds causes none. One write every
-    /// two seconds is all that it sees at rest.
+    /// A lease of nine seconds, so that an API server that stalls for a few seconds causes no takeover. Clients do not wait for
+    /// one, because Dukes fail over without the operator and a standby updates the Services. The steady load is one write every
+    /// two seconds.
     pub const DEFAULT: Self = Self {
         lease: Duration::from_secs(9),
         give_up: Duration::from_secs(7),
@@ -47,34 +47,34 @@ impl LeaseTiming {
 pub struct Record {
     /// The version any write must carry.
     pub resource_version: String,
-    /// Who holds it, empty if it was given back.
+    /// The holder's identity. Empty if the lease was released.
     pub holder: String,
     /// How long it is valid after its last change.
     pub lease: Duration,
-    /// How often it went from one holder to another.
+    /// How often the holder has changed.
     pub transitions: i32,
 }
 
 /// What to do next.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum LeaseAction {
-    /// There is no lease: create it, failing if somebody is quicker.
+    /// There is no lease: create it, which fails if another replica is faster.
     Create,
-    /// It is ours: renew it over this version.
+    /// This replica holds the lease: renew it.
     Renew {
         /// The version to replace.
         resource_version: String,
-        /// Stays as it is.
+        /// The unchanged number of transitions.
         transitions: i32,
     },
-    /// It has expired or was given back: take it over this version.
+    /// The lease has expired or was released: take it.
     Take {
         /// The version to replace.
         resource_version: String,
-        /// One more than before.
+        /// The incremented number of transitions.
         transitions: i32,
     },
-    /// Somebody else holds it; look again after this time.
+    /// Another replica holds the lease: read it again after this time.
     Wait(Duration),
 }
 
@@ -88,10 +88,10 @@ pub struct Election {
 }
 
 impl Election {
-    /// A candidate under a name that no other process ever had.
+    /// A candidate. `identity` must be unique to this process.
     ///
     /// # Panics
-    /// If the timing would let a holder go on after its lease may have been taken.
+    /// If the timing would let a holder continue after its lease may have been taken, or stop before it renews.
     #[must_use]
     pub fn new(identity: String, timing: LeaseTiming) -> Self {
         assert!(
@@ -110,13 +110,13 @@ impl Election {
         }
     }
 
-    /// Our name in the lease.
+    /// This replica's identity in the lease.
     #[must_use]
     pub fn identity(&self) -> &str {
         &self.identity
     }
 
-    /// The times we agreed on.
+    /// The timing of the lease.
     #[must_use]
     pub fn timing(&self) -> LeaseTiming {
         self.timing
@@ -149,7 +149,7 @@ impl Election {
                 now
             }
         };
-        // A holder whose lease lasts longer than ours is given its own time.
+        // If the holder uses a longer lease than this replica, respect its duration.
         let valid = record.lease.max(self.timing.lease);
         let age = now.saturating_duration_since(since);
         match valid.checked_sub(age) {
@@ -158,25 +158,25 @@ impl Election {
         }
     }
 
-    /// Our write that was sent at `sent` has succeeded: we hold the lease from then on.
+    /// Records a successful write. The lease counts from when the write was `sent`.
     pub fn confirm(&mut self, sent: Instant) {
         self.confirmed = Some(self.confirmed.map_or(sent, |before| before.max(sent)));
     }
 
-    /// Whether we hold the lease at `now` beyond doubt.
+    /// Whether this replica certainly holds the lease at `now`.
     #[must_use]
     pub fn leads(&self, now: Instant) -> bool {
         self.confirmed
             .is_some_and(|sent| now.saturating_duration_since(sent) < self.timing.give_up)
     }
 
-    /// When we stop leading unless another renewal succeeds.
+    /// When this replica stops leading unless another renewal succeeds.
     #[must_use]
     pub fn leads_until(&self) -> Option<Instant> {
         self.confirmed.map(|sent| sent + self.timing.give_up)
     }
 
-    /// Somebody else's name is in the lease: whatever was confirmed is over.
+    /// Ends this replica's lead, because the lease names another holder or was released.
     pub fn depose(&mut self) {
         self.confirmed = None;
     }

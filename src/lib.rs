@@ -1,10 +1,14 @@
-//! The Pipeline operator: the Kubernetes side.
+//! The Pipeline operator, which runs Redis and Valkey groups on Kubernetes.
 //!
-//! `api` and `render` say what a Pipeline is and which objects it has; `controller` keeps the
-//! cluster so: observe → resolve → plan → apply → report. `sharded` runs clusters of Pipelines. `kubernetes`
-//! talks to the API server, `redis_client` to data nodes and Dukes, `leadership` decides which replica of the
-//! operator works, `serve`, `metrics`, `telemetry` and `shutdown` are what every server needs. `plugin` is another
-//! program, for people at a terminal. Nothing here decides who is master.
+//! - `api` defines the custom resources, and `render` builds their Kubernetes objects.
+//! - `controller` reconciles Pipelines: it resolves the spec, observes, plans, applies and reports.
+//! - `sharded` reconciles clusters whose shards are Pipelines.
+//! - `kubernetes` talks to the API server, and `redis_client` to servers and Dukes.
+//! - `leadership` elects the operator replica that reconciles.
+//! - `cli`, `run`, `serve`, `metrics`, `telemetry` and `shutdown` make up the process around them.
+//! - `plugin` is the kubectl plugin, a separate program.
+//!
+//! The Dukes elect a group's master. The operator selects one only in a bootstrap, when they cannot.
 
 #[doc(inline)]
 pub use pipeline_model::{api, certificate, redis_client, render};

@@ -1,5 +1,7 @@
-//! What the operator counts. Labels are words of its own, HTTP statuses, or names of Pipelines, so the number of
-//! series is bounded by the number of objects; the series of a deleted Pipeline go with it.
+//! The operator's Prometheus metrics.
+//!
+//! Label values are fixed words, HTTP statuses or object names, so the number of series is bounded by the number of objects. The
+//! series of a deleted Pipeline are removed.
 
 use std::{fmt::Write as _, time::Duration};
 
@@ -18,12 +20,12 @@ use crate::{
 mod pipeline;
 mod sharded;
 
-/// How something ended.
+/// The outcome of a reconcile or step.
 #[derive(Clone, Copy, Debug, EncodeLabelValue, Eq, Hash, PartialEq)]
 pub enum Outcome {
-    /// It could not be done.
+    /// It failed.
     Error,
-    /// It was done.
+    /// It succeeded.
     Success,
 }
 
@@ -47,7 +49,7 @@ struct ApiLabels {
     code: String,
 }
 
-/// What runs.
+/// The operator's version.
 #[derive(Clone, Debug, EncodeLabelSet, Eq, Hash, PartialEq)]
 struct BuildLabels {
     version: &'static str,
@@ -74,7 +76,7 @@ impl Default for Metrics {
 }
 
 impl Metrics {
-    /// Everything at zero.
+    /// Registers all metrics with their initial values.
     #[must_use]
     pub fn new() -> Self {
         let buckets = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0];
@@ -132,7 +134,7 @@ impl Metrics {
         to.register_collector(Box::new(self.clusters.clone()));
     }
 
-    /// Whether this replica works. One that does not tells nothing of Pipelines: what it knew grows old.
+    /// Records whether this replica leads. A standby exports no series of Pipelines, because its values would become stale.
     pub fn lead(&self, leads: bool) {
         self.leading.set(i64::from(leads));
         if !leads {
@@ -141,13 +143,13 @@ impl Metrics {
         }
     }
 
-    /// The API server has answered with this HTTP status, or not at all.
+    /// Counts an API request by its HTTP status, or `None` if there was no response.
     pub fn api_answered(&self, code: Option<u16>) {
         let code = code.map_or_else(String::new, |code| code.to_string());
         self.api_requests.get_or_create(&ApiLabels { code }).inc();
     }
 
-    /// A reconcile has ended.
+    /// Counts a finished reconcile and its duration.
     pub fn reconciled(&self, outcome: Outcome, took: Duration) {
         self.reconciles
             .get_or_create(&ReconcileLabels { outcome })
@@ -155,24 +157,24 @@ impl Metrics {
         self.duration.observe(took.as_secs_f64());
     }
 
-    /// A step was tried.
+    /// Counts an executed step.
     pub fn stepped(&self, step: &'static str, outcome: Outcome) {
         self.steps
             .get_or_create(&StepLabels { step, outcome })
             .inc();
     }
 
-    /// A new master is in slices, labels and status.
+    /// Records how long a new master took to reach the slices, labels and status.
     pub fn announced(&self, took: Duration) {
         self.announce.observe(took.as_secs_f64());
     }
 
-    /// Another master was recorded.
+    /// Counts a master change.
     pub fn master_changed(&self, namespace: &str, pipeline: &str) {
         self.pipelines.master_changed(namespace, pipeline);
     }
 
-    /// The state of one Pipeline; without figures those of before stay.
+    /// Updates the gauges of one Pipeline. Without `figures`, the previous ones are kept.
     pub fn show(
         &self,
         namespace: &str,

@@ -1,8 +1,8 @@
-//! The operator's life: serve, stand for the Lease, work while it is held, give it back.
+//! The operator's main loop: serves HTTP, competes for the Lease, reconciles while it holds it, and releases it at shutdown.
 //!
-//! A replica that could not renew the Lease in time drops what it was doing: a write could reach the API
-//! server after another replica has begun. If none has, it goes on with what it knows; otherwise it
-//! forgets everything and stands again. One that reaches too few pods gives the Lease back: another node may be better off.
+//! A replica that fails to renew the Lease in time cancels its reconciles, because a write could reach the API server after
+//! another replica has taken over. If none has, it resumes with its state. Otherwise it discards that state and becomes a
+//! standby. A leader that reaches too few pods releases the Lease, because a replica on another node may reach more.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -22,18 +22,18 @@ use crate::{
     shutdown,
 };
 
-/// How long passes that are under way may take to end, after a signal or before the lead is given up.
+/// How long running reconciles may take to finish, after a signal or before the leader steps down.
 const FAREWELL_LIMIT: Duration = Duration::from_secs(5);
 
-/// How long a standby is given to take a Lease that was given back.
+/// How long a standby gets to take a released Lease, before this replica competes again.
 const HEAD_START: Duration = Duration::from_secs(3);
 
 /// The longest pause between attempts at API discovery.
 const DISCOVERY_PAUSE_MAX: Duration = Duration::from_secs(2);
 
-/// Why work has ended.
+/// Why the leader stopped reconciling.
 enum Ended {
-    /// The operator is to stop.
+    /// The operator is shutting down.
     Stopped,
     /// It reaches too few pods.
     Isolated,
@@ -56,7 +56,7 @@ pub async fn run(arguments: Run) -> anyhow::Result<()> {
     let watches =
         kubernetes::client::for_watches(config, &metrics).context("creating the watch client")?;
     let readiness = Arc::new(Readiness::default());
-    // Probes are answered until the very end: giving the lease back takes a moment.
+    // Keep answering probes until the process exits, because releasing the Lease takes a moment.
     let serving = serve::serve(
         arguments.listen,
         Arc::clone(&metrics),
@@ -128,8 +128,8 @@ async fn is_openshift(client: &Client) -> bool {
     }
 }
 
-/// Raises the limit of open files as far as it may be. Each Pipeline takes a connection for each data pod and two for each Duke,
-/// and some container runtimes begin with 1,024.
+/// Raises the limit of open files to its maximum. Each Pipeline needs one connection per data pod and two per Duke, and some
+/// container runtimes start with a limit of 1,024.
 fn allow_all_files() {
     let Rlimit { maximum, .. } = getrlimit(Resource::Nofile);
     let current = maximum;
@@ -138,7 +138,7 @@ fn allow_all_files() {
     }
 }
 
-/// Waits for the lead and works while it lasts, again and again until `stop` is cancelled.
+/// Alternates between standby and leader until `stop` is cancelled.
 async fn lead(
     leader: &mut Leader,
     setup: &Setup,
@@ -206,7 +206,7 @@ async fn work(
     controller.until_idle().await;
     metrics.lead(false);
     match lost {
-        // A controller that was told to end cannot go on.
+        // A controller that was cancelled cannot resume.
         Some(lost) if !ending.is_cancelled() => Ended::Lost(lost),
         _ if stop.is_cancelled() => Ended::Stopped,
         _ => Ended::Isolated,

@@ -1,7 +1,7 @@
-//! The operator's HTTP: `/healthz`, `/readyz`, `/metrics`.
+//! The operator's HTTP endpoints: `/healthz`, `/readyz` and `/metrics`.
 //!
-//! Health is local only: a process that answers is alive, whatever the API server does. Ready
-//! means that the API server has answered us once; a standby is ready, too.
+//! Liveness does not depend on the API server: a process that responds is alive. Readiness means
+//! that the API server has answered at least once, so a standby is ready too.
 
 use std::{
     convert::Infallible,
@@ -29,7 +29,7 @@ pub struct Readiness {
 }
 
 impl Readiness {
-    /// The API server has answered.
+    /// Records that the API server has answered.
     pub fn set_ready(&self) {
         self.ready.store(true, Ordering::Relaxed);
     }
@@ -41,7 +41,7 @@ impl Readiness {
     }
 }
 
-/// Serves for ever.
+/// Serves the endpoints until the future is dropped.
 ///
 /// # Errors
 /// When the address cannot be listened on.
@@ -57,7 +57,8 @@ pub async fn serve(
     .await
 }
 
-/// Listens on an address; on all of IPv4 where all of IPv6 was asked for and there is none.
+/// Binds an address. If that is the IPv6 wildcard and IPv6 is unavailable, binds the IPv4 wildcard
+/// instead.
 async fn listen(address: SocketAddr) -> std::io::Result<TcpListener> {
     let any = SocketAddr::from((Ipv6Addr::UNSPECIFIED, address.port()));
     match TcpListener::bind(address).await {

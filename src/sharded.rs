@@ -245,7 +245,7 @@ fn parent_waker(wake: UnboundedSender<ObjectRef<Guarded>>) -> impl Fn(&ObjectMet
     }
 }
 
-/// Returns when to look again.
+/// Reconciles one `ShardedPipeline`, and returns the time until the next reconcile.
 async fn pass(
     key: &NamespacedName,
     parent: &ShardedPipeline,
@@ -282,7 +282,7 @@ async fn pass(
     let outcome = Box::pin(executor.carry_out(&plan, &mut notes)).await;
     context.state(key, |state| state.notes = notes);
     outcome?;
-    // Between two attempts to start a migration, the last error is still the news.
+    // Keep reporting the last error between two attempts to start a migration.
     if !plan.is_backing_off {
         context.state(key, |state| (state.failures, state.failure) = (0, None));
     }

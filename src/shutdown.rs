@@ -1,4 +1,4 @@
-//! Turns SIGTERM and SIGINT into one token that everything long-lived watches.
+//! Turns SIGTERM and SIGINT into one cancellation token, which all long-running tasks watch.
 
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio_util::sync::CancellationToken;
@@ -7,7 +7,7 @@ use tracing::info;
 /// Starts to watch for signals; the token is cancelled at the first one.
 ///
 /// # Errors
-/// When the operating system does not let us watch for signals.
+/// If the signal handlers cannot be installed.
 pub fn on_signal() -> std::io::Result<CancellationToken> {
     let token = CancellationToken::new();
     let mut terminate: Signal = signal(SignalKind::terminate())?;

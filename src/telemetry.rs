@@ -1,4 +1,4 @@
-//! Logs: one line per event on standard error, JSON unless told otherwise. Traces are in a module of their own.
+//! Sets up logging: one line per event on standard error, as JSON by default. `traces` exports spans.
 //!
 //! Field names are fixed, so that logs can be searched: `pipeline` (namespace/name), `address`,
 //! `pod`, `epoch`, `step`, `reason`, `elapsed_ms`, `error`. Messages are constant, lower case and
@@ -24,7 +24,7 @@ pub enum Format {
     Text,
 }
 
-/// The filter text is no filter.
+/// The log filter cannot be parsed.
 #[derive(Debug, thiserror::Error)]
 #[error("{filter:?} is no log filter")]
 pub struct InvalidFilter {
@@ -32,7 +32,7 @@ pub struct InvalidFilter {
     source: tracing_subscriber::filter::ParseError,
 }
 
-/// Starts logging for the whole process, and tracing if there is somewhere to send traces; the first call wins.
+/// Starts logging for the whole process, and tracing if `traces` is given. Only the first call has an effect.
 ///
 /// # Errors
 /// When `filter` (a level, or `target=level,…`) cannot be read.

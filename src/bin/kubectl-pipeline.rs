@@ -1,4 +1,5 @@
-//! `kubectl pipeline`: kubectl runs every program of the name `kubectl-…` that it finds in the path.
+//! The `kubectl pipeline` executable. kubectl runs any program named `kubectl-…` on `PATH` as a
+//! plugin.
 
 use std::{
     io::{self, Write as _},
@@ -12,7 +13,7 @@ async fn main() -> ExitCode {
     match Box::pin(plugin::run()).await {
         Ok(code) => code,
         Err(error) => {
-            // To whom else could a failure to print be told?
+            // If stderr is closed, there is nowhere left to report the error.
             drop(writeln!(io::stderr(), "error: {error:#}"));
             ExitCode::FAILURE
         }

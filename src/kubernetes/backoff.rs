@@ -1,30 +1,28 @@
-//! When a request that was not accepted may be sent again. Pure: time and chance come from outside.
+//! Exponential backoff for failed requests. Pure: the caller supplies the time and the randomness.
 
 use std::time::{Duration, Instant};
 
-/// The first pause after a request that met something that has changed meanwhile: the watch
-/// catches up within milliseconds.
+/// The first pause after a conflict with a newer version. The watch catches up within milliseconds.
 pub const STALE: Duration = Duration::from_millis(50);
 
 /// The first pause after any other refusal.
 pub const REFUSED: Duration = Duration::from_millis(200);
 
-/// The longest pause, before chance makes it longer: a request that is refused for ever is sent
-/// once a minute.
+/// The longest pause, before jitter. A request that keeps failing is sent about once a minute.
 pub const LONGEST: Duration = Duration::from_mins(1);
 
-/// The same of a request that leads clients to the master.
+/// The longest pause for a request that routes clients to the master.
 pub const LONGEST_WITHOUT_MASTER: Duration = Duration::from_secs(5);
 
-/// The pause after so many failures in a row: doubled with each up to the longest, never shorter than `first`, and up
-/// to a quarter longer by `chance`, so that what failed together is not tried together again.
+/// The pause after this many consecutive failures. It starts at `first` and doubles up to `longest`. `chance` adds up to a
+/// quarter as jitter, so that requests that failed together are not retried together.
 #[must_use]
 pub fn pause((first, longest): (Duration, Duration), failures: u32, chance: u8) -> Duration {
     let pause = doubled(first, failures.saturating_sub(1), longest);
     pause.saturating_add(pause.saturating_mul(u32::from(chance)) / 1024)
 }
 
-/// A time doubled so often, up to the longest.
+/// Doubles `first` this many `times`, up to `longest`.
 #[must_use]
 pub fn doubled(first: Duration, times: u32, longest: Duration) -> Duration {
     let factor = 2_u32.saturating_pow(times.min(16));
@@ -34,15 +32,15 @@ pub fn doubled(first: Duration, times: u32, longest: Duration) -> Duration {
 /// A request that was not accepted.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Refusal {
-    /// What was asked for: something else is tried at once.
+    /// The request's content. A request with different content is sent at once.
     pub content: String,
-    /// How often in a row.
+    /// The number of consecutive failures.
     pub failures: u32,
     /// When it may be sent again.
     pub until: Instant,
-    /// What came back, for people; nothing while it may merely have met something that has changed.
+    /// The error for the status. `None` while it may only be a conflict with a newer version.
     pub message: Option<String>,
-    /// Whether somebody else's object is in the way.
+    /// Whether an object of another owner has the name.
     pub is_foreign: bool,
 }
 

@@ -1,8 +1,8 @@
-//! The watch caches: what the API server told us, and what we have written since.
+//! A watch cache for one kind of object, which also reflects the operator's own writes.
 //!
-//! Every read of the operator comes from here, so a reconcile at rest costs the API server nothing.
-//! A cache lags behind our own writes; until the watch has caught up, the object that the server
-//! returned for our write stands in for the older one, so that one decision is not taken twice.
+//! Reconciles read from these caches, so an idle one sends no request to the API server. A watch lags behind the operator's
+//! writes. Until it has caught up, the cache returns the write's response instead of the older object, so that no decision is
+//! made twice.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -38,7 +38,7 @@ pub(super) mod reads;
 /// Namespace and name.
 pub type NamespacedName = (String, String);
 
-/// After so long a watch is made anew, from where it was. That is how an API server is noticed whose machine has lost its power.
+/// How long a watch request lasts before it is resumed. The limit detects an API server whose machine has lost power.
 const WATCH_SECONDS: u32 = 30;
 
 /// How often a forbidden watch is logged.
@@ -50,12 +50,11 @@ const REFUSAL_PAUSE_MAX: Duration = Duration::from_secs(30);
 /// Objects per page of a list. A page is decoded whole, and all kinds are listed at the same time.
 const PAGE_SIZE: u32 = 100;
 
-/// How long an object that we created may be missing from the watch before we believe that it is
-/// gone again.
+/// How long a created object may be missing from the watch before it counts as deleted.
 const UNSEEN_LIMIT: Duration = Duration::from_secs(5);
 
-/// The pauses before a watch that was lost is made anew: a second or two, however long the API server is away. The operator is at
-/// work again as soon as that is back, and must not go by what was before for long.
+/// The pauses before a lost watch is restarted: one to two seconds, however long the API server is down. The operator resumes
+/// work as soon as it is back, and must not act on outdated objects for long.
 struct WatchPauses;
 
 impl Iterator for WatchPauses {
@@ -70,7 +69,7 @@ impl Backoff for WatchPauses {
     fn reset(&mut self) {}
 }
 
-/// What the server returned for a write of ours.
+/// The API server's response to one of the operator's writes.
 #[derive(Clone)]
 struct OwnWrite<K> {
     object: Arc<K>,
@@ -94,7 +93,7 @@ pub struct Cache<K: Resource<DynamicType = ()> + Clone + 'static> {
     index: Option<Arc<Mutex<Index<K>>>>,
     owners: Owners,
     written: Arc<Mutex<BTreeMap<NamespacedName, OwnWrite<K>>>>,
-    /// Whether the API server does not let us list the kind.
+    /// Whether the API server forbids listing the kind.
     refused: watch::Sender<bool>,
     /// Set after the first complete list.
     listed: Arc<OnceLock<()>>,
@@ -113,7 +112,7 @@ impl<K: Resource<DynamicType = ()> + Clone + 'static> Debug for Cache<K> {
 /// What a watch saw.
 #[derive(Debug)]
 pub enum Change<K> {
-    /// The watch began anew: anything may have changed or be gone.
+    /// The watch has listed all objects again, so any of them may have changed or be gone.
     Relisted,
     /// This object is new or changed.
     Applied(K),
@@ -125,7 +124,7 @@ impl<K> Cache<K>
 where
     K: Resource<DynamicType = ()> + Clone + Debug + DeserializeOwned + Send + Sync + 'static,
 {
-    /// A cache of all objects, and the stream that fills it. The stream must be polled for ever.
+    /// A cache of all objects, and the stream that fills it. The caller must keep polling the stream.
     pub(crate) fn watch_all(api: request::Api<K>) -> (Self, impl Stream<Item = Change<K>> + Send)
     where
         K: Decode,
@@ -134,7 +133,7 @@ where
         Self::start(events, Some, Self::empty(None, by_label))
     }
 
-    /// The same for what `keep` leaves of the selected objects, stored compactly and indexed by Pipeline.
+    /// Like [`Self::watch_all`], but stores only what `keep` returns of the selected objects, compactly and indexed by Pipeline.
     pub(super) fn watch_indexed(
         api: request::Api<K>,
         config: watcher::Config,
@@ -330,7 +329,7 @@ impl<K: Resource<DynamicType = ()> + Clone + 'static> Cache<K> {
         self.store.wait_until_ready().await
     }
 
-    /// The newest version of an object that we know of.
+    /// The newest known version of an object.
     #[must_use]
     pub fn get(&self, namespace: &str, name: &str) -> Option<Arc<K>> {
         let key = (namespace.to_owned(), name.to_owned());
@@ -338,7 +337,7 @@ impl<K: Resource<DynamicType = ()> + Clone + 'static> Cache<K> {
     }
 
     fn find(&self, key: &NamespacedName) -> Option<Arc<K>> {
-        // In this order: the watch stores a version before it drops our write of it.
+        // Read in this order, because the watch stores a version before it drops the remembered write.
         let ours = self.written().get(key).cloned();
         let seen = self.seen(key);
         let Some(ours) = ours else {
@@ -351,7 +350,7 @@ impl<K: Resource<DynamicType = ()> + Clone + 'static> Cache<K> {
         }
     }
 
-    /// The newest versions of all objects that `wanted` names, in order of their names.
+    /// The newest versions of all objects that match `wanted`, in order of their names.
     ///
     /// Reads every object of the kind, so a reconcile must not call it.
     pub fn select(&self, wanted: impl Fn(&K) -> bool) -> Vec<Arc<K>> {
@@ -429,14 +428,14 @@ impl<K: Resource<DynamicType = ()> + Clone + 'static> Cache<K> {
         Self::listing(None, objects.collect()).store
     }
 
-    /// Keeps what the server returned for a change of ours until the watch has caught up.
+    /// Keeps the response to an update until the watch has caught up.
     ///
-    /// An object that the watch has lost meanwhile was deleted by somebody: it stays gone.
+    /// If the watch no longer has the object, it was deleted meanwhile, and is not brought back.
     pub fn remember_changed(&self, object: K) {
         self.remember(object, false);
     }
 
-    /// Keeps what the server returned for an object that we made until the watch tells of it.
+    /// Keeps the response to a creation until the watch delivers the object.
     pub fn remember_created(&self, object: K) {
         self.remember(object, true);
     }
@@ -452,7 +451,7 @@ impl<K: Resource<DynamicType = ()> + Clone + 'static> Cache<K> {
         }
     }
 
-    /// Forgets what we wrote, after the object was deleted by us.
+    /// Drops the remembered write of an object that the operator has deleted.
     pub fn forget(&self, namespace: &str, name: &str) {
         self.written()
             .remove(&(namespace.to_owned(), name.to_owned()));
@@ -477,7 +476,7 @@ pub(super) fn by_label(meta: &ObjectMeta) -> Vec<&str> {
     name.map(String::as_str).into_iter().collect()
 }
 
-/// What the API server said to a watch that did not begin, if it answered.
+/// The API server's response to a watch that failed to start, if there was one.
 pub(super) fn answer(error: &watcher::Error) -> Option<&Status> {
     if let watcher::Error::InitialListFailed(kube::Error::Api(status))
     | watcher::Error::WatchStartFailed(kube::Error::Api(status)) = error
@@ -488,7 +487,7 @@ pub(super) fn answer(error: &watcher::Error) -> Option<&Status> {
     }
 }
 
-/// Whether we lack the right to a watch.
+/// Whether RBAC forbids the watch.
 pub(super) fn is_refusal(error: &watcher::Error) -> bool {
     answer(error).is_some_and(|status| status.code == 403)
 }
@@ -498,7 +497,7 @@ fn is_lasting(error: &watcher::Error) -> bool {
     answer(error).is_some_and(|status| matches!(status.code, 403 | 404))
 }
 
-/// An object without the record of who manages its fields: that is a third of it, and only the API server reads it.
+/// Removes an object's `managedFields`. They are a third of its size, and only the API server reads them.
 fn lean<K: Resource>(mut object: K) -> K {
     object.meta_mut().managed_fields = None;
     object
@@ -527,8 +526,7 @@ fn key<K: Resource>(object: &K) -> NamespacedName {
 
 /// Whether `ours` is a later version than `seen`.
 ///
-/// Versions of one resource are numbers that grow; where a server makes them otherwise, what was
-/// seen wins as soon as it differs.
+/// Resource versions are increasing numbers in practice. If they are not numeric, the watched version wins.
 fn is_newer<K: Resource>(ours: &K, seen: &K) -> bool {
     let number = |object: &K| object.meta().resource_version.as_ref()?.parse::<u64>().ok();
     match (number(ours), number(seen)) {

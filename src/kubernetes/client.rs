@@ -1,4 +1,4 @@
-//! The operator's two clients to the API server: one for requests, and one for watches. Both show in the metrics.
+//! Builds the operator's two clients for the API server: one for requests, and one for watches. Both record metrics.
 
 use std::{sync::Arc, time::Duration};
 
@@ -23,16 +23,16 @@ use crate::{metrics::Metrics, telemetry::traces::within};
 
 /// How long a request may take, from connecting to the end of its answer.
 const REQUEST_LIMIT: Duration = Duration::from_secs(10);
-/// How long a connection is kept without a request. One to an API server that has vanished costs a whole request's time.
+/// How long an idle connection is kept. Reusing one to a vanished API server costs a full request timeout.
 const IDLE_LIMIT: Duration = Duration::from_secs(10);
 /// How long a watch may be silent, also before it has begun. An API server sends a bookmark about every minute.
 const SILENCE_LIMIT: Duration = Duration::from_secs(100);
 
-/// A client for requests: bounded, and without retries of its own. Retrying is the controller's business, and a refused
-/// eviction must not be taken for a server that is busy.
+/// A client for requests, with a timeout and without retries. The controller does its own retrying, and a refused eviction must
+/// not be mistaken for a busy server.
 ///
-/// It makes its own connections, because those of `kube` keep Nagle's algorithm: the first request on each waits 40 ms for
-/// an acknowledgement, and the requests that follow a failover are made at once, most of them on new connections.
+/// It opens its own connections, because those of `kube` use Nagle's algorithm: the first request on each waits 40 ms for an
+/// acknowledgement. The requests after a failover are concurrent, so most of them use new connections.
 ///
 /// # Errors
 /// When the certificates or credentials of `config` cannot be used.
@@ -57,14 +57,14 @@ pub(crate) fn for_requests(config: Config, metrics: &Arc<Metrics>) -> kube::Resu
     Ok(Client::new(service, config.default_namespace))
 }
 
-/// The same by the connections of `kube`, which know how to pass a proxy.
+/// A client for requests that uses the connections of `kube`, which support proxies.
 fn through_proxy(mut config: Config, metrics: &Arc<Metrics>) -> kube::Result<Client> {
     config.write_timeout = Some(REQUEST_LIMIT);
     config.default_retry = false;
     of_kube(config, REQUEST_LIMIT, metrics)
 }
 
-/// A client for watches, which last as long as anything comes.
+/// A client for watches, which stay open as long as data arrives.
 ///
 /// # Errors
 /// As [`for_requests`].
@@ -72,10 +72,10 @@ pub(crate) fn for_watches(config: Config, metrics: &Arc<Metrics>) -> kube::Resul
     of_kube(config, SILENCE_LIMIT, metrics)
 }
 
-/// A client of `kube`'s making that gives a connection up after so much `silence`.
+/// A standard `kube` client that closes a connection after this much `silence`.
 fn of_kube(mut config: Config, silence: Duration, metrics: &Arc<Metrics>) -> kube::Result<Client> {
     config.read_timeout = Some(silence);
-    // Else the time for which a connection was idle would count against its next request.
+    // Otherwise a connection's idle time would count against its next request.
     config.reset_reader_on_write = true;
     let builder = ClientBuilder::try_from(config)?;
     Ok(builder.with_layer(&count(metrics)).build())
@@ -110,7 +110,7 @@ where
     within(span, bounded, ToString::to_string).await
 }
 
-/// What became of a request.
+/// The result of a request.
 type Answered<B> = Result<Response<B>, BoxError>;
 
 /// Counts answers by their status, and requests that got none.

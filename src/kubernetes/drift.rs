@@ -1,7 +1,7 @@
-//! Whether a live object still says everything that was wanted of it.
+//! Detects drift: whether a live object still contains everything that the operator rendered. Pure.
 //!
-//! The API server adds defaults, and others may add labels, containers or annotations of their
-//! own; none of that is drift. What we asked for and is no longer there, or is different, is.
+//! The API server adds defaults, and other clients may add labels, containers or annotations. Those additions are not drift. A
+//! rendered field that is missing or has another value is.
 
 use serde_json::Value;
 
@@ -9,20 +9,19 @@ use crate::api::quantity::milli;
 
 pub(crate) mod baseline;
 
-/// Keys below which numbers and texts are Kubernetes quantities (`1000m` = `1`).
+/// The keys below which numbers and strings are Kubernetes quantities (`1000m` = `1`).
 const QUANTITIES: [&str; 4] = ["limits", "requests", "sizeLimit", "storage"];
 
-/// Lists that mean exactly what they hold: order and number count.
+/// The lists that must match exactly, including their order and length.
 const EXACT_LISTS: [&str; 4] = ["addresses", "args", "command", "endpoints"];
 
-/// Who may connect. What somebody adds anywhere in it lets others in, so that nothing may be added.
+/// The rules of a network policy. Any addition could admit other clients, so they must match exactly.
 const RULES: &str = "ingress";
 
 /// An added label makes a Service select no pod. `kubectl apply` of an old manifest adds one to a Service that was taken over.
 const SELECTOR: &str = "selector";
 
-/// The first field, as a path, in which `live` does not hold what is `wanted`; none if it holds
-/// everything.
+/// The path of the first field in which `live` differs from `wanted`. `None` if it contains everything.
 #[must_use]
 pub fn difference(wanted: &Value, live: &Value) -> Option<String> {
     compare("", wanted, Some(live), false)
@@ -93,7 +92,7 @@ fn compare_lists(key: &str, wanted: &[Value], live: &[Value], quantity: bool) ->
         if holds {
             return None;
         }
-        // Of an item with a name it can be said what is different in it.
+        // For a named item, report the field that differs within it.
         let name = |item: &Value| item.get("name").cloned();
         let same = live
             .iter()

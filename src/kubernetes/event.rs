@@ -7,12 +7,12 @@ use kube::runtime::events::{Event, Recorder};
 use tokio::time::timeout;
 use tracing::{Instrument as _, warn};
 
-/// How long a pass waits for an event to be taken.
+/// How long a reconcile waits for an event to be accepted.
 const EVENT_PATIENCE: Duration = Duration::from_millis(200);
 
 /// Where events go.
 pub struct EventSink<'a> {
-    /// Shared by all passes: repeats are counted only by one and the same recorder.
+    /// Shared by all reconciles, because only the same recorder merges repeated events.
     pub recorder: &'a Recorder,
     /// The Pipeline.
     pub subject: ObjectReference,
@@ -26,14 +26,15 @@ impl std::fmt::Debug for EventSink<'_> {
     }
 }
 
-/// An event that takes long is left to arrive by itself: the pass may have a new master to follow.
+/// Publishes an event. A slow request continues in the background, because the reconcile may have a
+/// master change to handle.
 pub(crate) async fn publish(sink: &EventSink<'_>, event: Event) {
     let (recorder, subject) = (sink.recorder.clone(), sink.subject.clone());
     let sending = async move { send(&recorder, &event, &subject).await };
     drop(timeout(EVENT_PATIENCE, tokio::spawn(sending.in_current_span())).await);
 }
 
-/// An event that could not be published is lost; the status says the same.
+/// Sends an event without retrying. The status has the same information if it is lost.
 pub(crate) async fn send(recorder: &Recorder, event: &Event, subject: &ObjectReference) {
     if let Err(error) = recorder.publish(event, subject).await {
         warn!(reason = event.reason, %error, "failed to publish an event");

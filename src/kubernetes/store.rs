@@ -1,4 +1,4 @@
-//! All watch caches of the operator, and who is told when something in them changes.
+//! Starts all of the operator's watch caches, and wakes the Pipeline that a changed object belongs to.
 
 use std::{
     collections::HashMap,
@@ -44,11 +44,11 @@ pub mod terminated_pods;
 /// A Pipeline that may not be readable.
 pub type Guarded = DeserializeGuard<Pipeline>;
 
-/// Selects what we own. Of other Secrets only those are watched that a spec names.
+/// The label selector for owned objects. Other Secrets are watched only if a spec names them.
 const OWNED: &str = "app.kubernetes.io/managed-by=pipeline-operator";
 
-/// What the names of all volume claims of data pods have in them: `<template>-pipeline-<NAME>-<N>`.
-/// Their labels say nothing: a StatefulSet sets none on a claim that exists, such as a restored one.
+/// The infix in the names of data pods' PVCs: `<template>-pipeline-<NAME>-<N>`. Labels cannot identify them, because a
+/// StatefulSet sets none on an existing PVC, such as a restored one.
 const CLAIMS: &str = "-pipeline-";
 
 /// What was read from the caches.
@@ -68,9 +68,9 @@ macro_rules! caches {
             pub pods: Cache<Pod>,
             /// The data pods' volume claims, which outlive Pipelines.
             pub claims: Cache<PersistentVolumeClaim>,
-            /// Data pods whose end a kubelet has confirmed.
+            /// The pods that a kubelet has confirmed as stopped.
             pub ended: TerminatedPods,
-            /// Secrets of the users, which specs name.
+            /// The users' Secrets that specs refer to.
             pub named_secrets: NamedSecrets,
             $(#[$doc] pub $field: $cache<$type>,)*
         }
@@ -123,7 +123,7 @@ macro_rules! caches {
                 }
             }
 
-            /// Runs `read` on these caches, and returns what it has read besides. That omits [`Self::ended`].
+            /// Runs `read` on these caches, and also returns a record of its reads. The record omits [`Self::ended`].
             pub(crate) fn record<T>(&self, read: impl FnOnce(&Self) -> T) -> (T, Reads) {
                 let (objects, named_secrets) = (Log::on(), Log::on());
                 let result = read(&Self {
@@ -226,16 +226,16 @@ impl<K: Owned> From<Cache<K>> for OnDemand<K> {
     }
 }
 
-/// The cache of a kind that a cluster may not have. There it is not watched before somebody wants such objects.
+/// The cache of a kind whose CRD may not be installed. If it is not, the watch starts only once a spec asks for the kind.
 #[derive(Clone, Debug)]
 pub struct OnDemand<K: Resource<DynamicType = ()> + Clone + 'static> {
-    /// Empty until then.
+    /// Empty until the watch starts.
     pub cache: Cache<K>,
     is_wanted: watch::Sender<bool>,
 }
 
 impl<K: Resource<DynamicType = ()> + Clone + 'static> OnDemand<K> {
-    /// Nobody wants any yet.
+    /// A cache that no spec has asked for yet.
     #[must_use]
     pub fn new(cache: Cache<K>) -> Self {
         let is_wanted = watch::Sender::default();
@@ -255,20 +255,20 @@ impl<K: Resource<DynamicType = ()> + Clone + 'static> OnDemand<K> {
         }
     }
 
-    /// Has them watched from now on.
+    /// Starts the watch, if it is not running.
     fn want(&self) {
         self.is_wanted
             .send_if_modified(|is_wanted| !std::mem::replace(is_wanted, true));
     }
 }
 
-/// Where watches come from and where their news go.
+/// What is needed to start watches and deliver their wake-ups.
 pub struct Source<'a> {
-    /// A client without time-outs: a watch is silent while nothing happens.
+    /// The client for watches, which tolerates long silences.
     pub client: Client,
-    /// The only namespace to look at, all if there is none.
+    /// The namespace to watch. `None` watches all namespaces.
     pub namespace: Option<String>,
-    /// Told of every Pipeline that something of it changed.
+    /// Receives each Pipeline whose objects have changed.
     pub wake: UnboundedSender<ObjectRef<Guarded>>,
     /// Runs the watches, and ends them when it is dropped.
     pub tasks: &'a Mutex<JoinSet<()>>,
@@ -305,7 +305,7 @@ impl Source<'_> {
         cache
     }
 
-    /// A cache of owned objects, and the watch that fills it as long as it is followed.
+    /// A cache of owned objects, and the stream that fills it while it is polled.
     fn owned_by_label<K: Decode + Owned>(
         &self,
     ) -> (Cache<K>, impl Stream<Item = Change<K>> + Send + use<K>) {
@@ -320,7 +320,7 @@ impl Source<'_> {
         cache
     }
 
-    /// The same of a kind that the cluster may not have: then the API server is not asked for any before somebody wants them.
+    /// Like [`Self::owned`], for a kind whose CRD may be missing. In that case the watch starts only when a spec asks for the kind.
     fn owned_on_demand<K: Decode + Owned>(&self, pipelines: &Cache<Guarded>) -> OnDemand<K> {
         let (cache, stream) = self.owned_by_label();
         let demand = OnDemand::new(cache);
@@ -328,7 +328,7 @@ impl Source<'_> {
         let client = self.client.clone();
         let begun = async move {
             if !has_group(&client, &K::group(&())).await {
-                // The work is over when there is nobody left who could want any.
+                // The wait fails only if the caches were dropped, during shutdown.
                 drop(is_wanted.wait_for(|is_wanted| *is_wanted).await);
             }
             stream
@@ -337,8 +337,7 @@ impl Source<'_> {
         demand
     }
 
-    /// Starts the watch of the volume claims: all are listed, and of those that may be
-    /// a data pod's what is looked at is kept.
+    /// Starts the watch of PVCs. It lists all of them, and keeps the relevant parts of those that may belong to a data pod.
     fn claims(&self, pipelines: &Cache<Guarded>) -> Cache<PersistentVolumeClaim> {
         let config = watcher::Config::default();
         let (cache, stream) = Cache::watch_indexed(self.api(), config, claim, owners_of);
@@ -346,7 +345,7 @@ impl Source<'_> {
         cache
     }
 
-    /// Starts the watch of the pods, and notes whose end was confirmed.
+    /// Starts the watch of pods, and records those that a kubelet has confirmed as stopped.
     fn pods(&self, pipelines: &Cache<Guarded>, ended: &TerminatedPods) -> Cache<Pod> {
         let (cache, stream) = self.owned_by_label();
         let ended = ended.clone();
@@ -398,7 +397,7 @@ where
     stream.for_each(move |change| {
         match change {
             Change::Applied(object) => {
-                // A new status alone, which we write ourselves, is no news.
+                // A change of the status alone needs no reconcile, because the operator wrote it.
                 let reference = ObjectRef::from_obj(&object);
                 let meta = object.meta();
                 let spec = (
@@ -427,13 +426,13 @@ where
     })
 }
 
-/// Whether the API server says that it has this group of kinds.
+/// Whether the API server serves this API group.
 async fn has_group(client: &Client, group: &str) -> bool {
     let groups = client.list_api_groups().await;
     groups.is_ok_and(|known| known.groups.iter().any(|known| known.name == group))
 }
 
-/// What is kept of a volume claim: all but its annotations, if it may be a data pod's. It keeps the operator's own.
+/// Keeps a PVC only if it may belong to a data pod, and drops all annotations except the operator's own.
 fn claim(mut claim: PersistentVolumeClaim) -> Option<PersistentVolumeClaim> {
     claim.metadata.name.as_ref()?.contains(CLAIMS).then(|| {
         claim.metadata.annotations.take_if(|all| {
@@ -455,7 +454,7 @@ fn owners_of(claim: &ObjectMeta) -> Vec<&str> {
         .collect()
 }
 
-/// A receiver that is gone means that the work is over.
+/// Wakes a Pipeline. The receiver is gone only during shutdown.
 pub(crate) fn tell<K: Resource>(wake: &UnboundedSender<ObjectRef<K>>, pipeline: ObjectRef<K>) {
     if wake.send(pipeline).is_err() {
         tracing::debug!("dropped a wake-up during shutdown");
@@ -463,7 +462,7 @@ pub(crate) fn tell<K: Resource>(wake: &UnboundedSender<ObjectRef<K>>, pipeline: 
 }
 
 impl Caches {
-    /// Has those kinds watched that not every cluster has, and that a spec asks for.
+    /// Starts the watches of the optional kinds that a spec asks for.
     pub(crate) fn watch_kinds_of(&self, spec: &PipelineSpec) {
         if spec
             .tls

@@ -29,8 +29,7 @@ use crate::api::FIELD_MANAGER;
 mod dry_run;
 mod maintenance;
 
-/// A version that no object ever has: an application that names it can only make an object, and
-/// meets a conflict if there is one of the name already.
+/// A resource version that no object ever has. An apply with it can only create an object, and conflicts if one exists.
 pub(crate) const NEVER: &str = "1";
 
 /// The outcome of an attempt to create an object.
@@ -39,7 +38,7 @@ pub(crate) enum Creation {
     Created(Deviations),
     /// It existed without its labels or its owner, and has them back.
     Adopted,
-    /// Another owner's object has the name; the clause says how that is known.
+    /// Another owner's object has the name; the clause explains how that is known.
     Foreign(String),
 }
 
@@ -62,7 +61,7 @@ impl Writer<'_> {
         Ok(rewritten)
     }
 
-    /// Creates an object. If a foreign object had the name at the last attempt, looks before writing.
+    /// Creates an object. If a foreign object had the name at the last attempt, checks for it before writing.
     pub(crate) async fn create(
         &self,
         object: &Object,
@@ -176,8 +175,8 @@ impl Writer<'_> {
         self.pods().delete(name, &parameters).await.map(drop)
     }
 
-    /// Evicts a pod if its budget allows it. Where somebody has made a second budget for it, the API server evicts it for
-    /// nobody, so that there is nobody to wait for: it is deleted.
+    /// Evicts a pod if its PDB allows that. If a second PDB covers the pod, the API server refuses all evictions, so there is no
+    /// drain to coordinate with and the pod is deleted instead.
     pub(crate) async fn evict(&self, name: &str, uid: &str) -> Result<(), kube::Error> {
         let (pods, eviction) = (self.pods(), eviction(name, uid));
         let parameters = PostParams::default();
@@ -239,8 +238,8 @@ fn managed() -> PatchParams {
     PatchParams::apply(FIELD_MANAGER)
 }
 
-/// Of this very pod, in whatever version. One that was refused for its version would have used up the budget all the
-/// same, for two minutes. (`kube` has evictions of its own, whose preconditions do not arrive: it misspells their field.)
+/// An eviction that is conditional on the pod's uid, but not its version: one that failed on the version would still use up the
+/// PDB for two minutes. The evictions of `kube` are not used, because it misspells the field with the preconditions.
 fn eviction(name: &str, uid: &str) -> Eviction {
     let Preconditions {
         uid,
@@ -268,7 +267,7 @@ fn this_very(uid: &str) -> Preconditions {
     }
 }
 
-/// A refusal may come as the answer to a request that succeeded.
+/// Turns a failure status into an error. It can arrive in a successful HTTP response.
 fn accepted(answer: Status) -> Result<(), kube::Error> {
     if answer.is_failure() {
         Err(kube::Error::Api(answer.boxed()))
@@ -277,7 +276,7 @@ fn accepted(answer: Status) -> Result<(), kube::Error> {
     }
 }
 
-/// Only this very object in this very version: what was decided on may have changed since.
+/// Preconditions on the uid and version, because the object may have changed since the decision.
 fn exactly(uid: &str, resource_version: &str) -> DeleteParams {
     DeleteParams {
         preconditions: Some(Preconditions {

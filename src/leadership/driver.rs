@@ -1,4 +1,4 @@
-//! Carries the election's moves to the API server.
+//! Drives the leader election: reads the Lease, and sends the writes that `Election` decides on to the API server.
 
 use std::{pin::pin, time::Duration};
 
@@ -37,20 +37,20 @@ pub enum LeaseLost {
     /// Another replica's name is in the lease.
     #[error("the lease was taken by {holder}")]
     Taken {
-        /// The other one.
+        /// The new holder's identity.
         holder: String,
     },
 }
 
-/// One replica standing for, and then holding, the lease.
+/// One replica as a candidate for the lease, and then as its holder.
 pub struct Leader {
     api: Api<Lease>,
-    /// The same by the client for watches.
+    /// The Lease API through the client for watches.
     watched: Api<Lease>,
     name: String,
     election: Election,
     acquired: Option<Timestamp>,
-    /// The lease as we wrote it last, if that was answered: nobody else changes it while it is valid.
+    /// The response to the last write, if there was one. It saves a read, because no other replica changes a valid lease.
     written: Option<Record>,
 }
 
@@ -82,7 +82,7 @@ impl Leader {
         }
     }
 
-    /// Waits until this replica leads. `looked` is called after every answered look.
+    /// Waits until this replica leads. `looked` is called each time the API server has answered.
     pub async fn stand(&mut self, looked: impl Fn()) {
         info!(
             identity = self.election.identity(),
@@ -108,8 +108,8 @@ impl Leader {
         }
     }
 
-    /// Tells each time that the lease is given back: a drain that stops the holder may move masters in the same moment, and
-    /// Services follow only when somebody leads. It is a hint to look early, and nothing is decided by it.
+    /// Yields whenever the lease is released. A drain that stops the holder may also cause switchovers, which need a leader soon.
+    /// This only triggers an early read, and decides nothing.
     fn releases(&self) -> impl Stream<Item = ()> + use<> {
         let config = watcher::Config::default().fields(&format!("metadata.name={}", self.name));
         let changes = self.watched.clone().watch(config).default_backoff();
@@ -146,7 +146,7 @@ impl Leader {
         }
     }
 
-    /// Tries to go on with a lease that could not be renewed in time; says whether nobody else has had it since.
+    /// Tries to renew a lease that has run out locally. Returns false if another replica has held it since.
     pub async fn regain(&mut self) -> bool {
         loop {
             match self.renew().await {
@@ -157,7 +157,7 @@ impl Leader {
         }
     }
 
-    /// Gives the lease back so that a standby need not wait for it to expire.
+    /// Releases the lease, so that a standby need not wait for it to expire.
     pub async fn give_back(&mut self) {
         let Ok(Some(record)) = self.read().await else {
             return;
@@ -173,7 +173,7 @@ impl Leader {
         self.election.depose();
     }
 
-    /// One renewal; the name of the new holder if it is no longer us.
+    /// Renews the lease once. Returns the new holder if it has changed.
     async fn renew(&mut self) -> Result<Option<String>, kube::Error> {
         if let Some(record) = self.written.take() {
             match self.carry_out(Some(&record)).await {
@@ -193,7 +193,7 @@ impl Leader {
         Ok(None)
     }
 
-    /// One look and, if it is ours to take, one write; says how long to wait before the next.
+    /// Reads the lease, and writes it if this replica may hold it. Returns the pause before the next attempt.
     async fn step(&mut self) -> Result<Duration, kube::Error> {
         let record = self.read().await?;
         self.carry_out(record.as_ref()).await

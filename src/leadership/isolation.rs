@@ -1,25 +1,25 @@
-//! When a leader that reaches too few pods lets another replica try.
+//! Decides when a leader that reaches too few pods steps down, so that a replica on another node can try.
 
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 
-/// How long pods may be out of reach. Kubernetes calls those of a lost node unready after 50 s, and they count no more then.
+/// How long pods may be unreachable. Kubernetes marks those of a lost node unready after 50 s, and they then no longer count.
 const PATIENCE: Duration = Duration::from_mins(1);
-/// The same after the lead was given up in vain: every replica may be as badly off.
+/// Replaces [`PATIENCE`] if stepping down did not help, because every replica may have the same problem.
 const PATIENCE_AGAIN: Duration = Duration::from_mins(10);
-/// From one look to the next.
+/// The interval between two checks.
 const PERIOD: Duration = Duration::from_secs(2);
 
-/// What one replica knows of that, from one term to the next.
+/// The state that a replica keeps from one term as leader to the next.
 #[derive(Debug, Default)]
 pub struct Isolation {
-    /// Whether it has given the lead up, and reached nobody since.
+    /// Whether it has stepped down, and not reached the pods since.
     has_resigned: bool,
 }
 
 impl Isolation {
-    /// Ends when `reaches` has said no for long enough. That says nothing while there is nobody to ask.
+    /// Returns once `reaches` has reported `Some(false)` for long enough. It reports `None` while there are no pods to query.
     pub async fn wait(&mut self, reaches: impl Fn() -> Option<bool>) {
         let mut since = Instant::now();
         while since.elapsed() < self.patience() {

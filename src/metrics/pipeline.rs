@@ -1,7 +1,7 @@
-//! The state of every Pipeline as gauges, written down after each pass and encoded when somebody asks.
+//! The state of every Pipeline as gauges, recorded after each reconcile and encoded on each scrape.
 //!
-//! All series of a Pipeline have one owner here, so they appear together and go together: with the Pipeline, or
-//! when another replica of the operator takes over and tells the same.
+//! One entry holds all series of a Pipeline, so they appear together. They also disappear together, when the Pipeline is deleted
+//! or another operator replica takes over.
 
 use std::{
     collections::BTreeMap,
@@ -38,7 +38,7 @@ impl Name {
     }
 }
 
-/// What is told of one Pipeline.
+/// The exported values of one Pipeline.
 #[derive(Clone, Debug, Default)]
 struct State {
     phase: Phase,
@@ -54,7 +54,7 @@ struct State {
     dukes_ready: i64,
     /// Unix time, in seconds.
     last_failover: Option<i64>,
-    /// How long each part of it took.
+    /// The duration of each stage of the last master change.
     timings: Option<Timings>,
     /// How many bytes each replica is behind, by its pod.
     lags: Vec<(String, i64)>,
@@ -65,7 +65,7 @@ struct State {
     master_changes: u64,
 }
 
-/// A number of a Pipeline; none where it means nothing, as the expiry of a certificate that there is not.
+/// A gauge with one series per Pipeline. A value of `None` omits the series, as for the expiry of a missing certificate.
 struct Gauge {
     name: &'static str,
     help: &'static str,
@@ -170,12 +170,12 @@ const GAUGES: [Gauge; 15] = [
     },
 ];
 
-/// What is told of all Pipelines.
+/// The exported values of all Pipelines.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Pipelines(Arc<Mutex<BTreeMap<Name, State>>>);
 
 impl Pipelines {
-    /// Writes down what a pass found; a pass that asked too few servers has no figures, and those before it stay.
+    /// Records the result of a reconcile. One that queried too few servers has no figures, and keeps the previous ones.
     pub(super) fn show(
         &self,
         namespace: &str,
@@ -242,7 +242,7 @@ impl Pipelines {
         self.lock().remove(&name(namespace, pipeline));
     }
 
-    /// Forgets all: another replica tells of them from now on.
+    /// Forgets all Pipelines, because another replica exports them from now on.
     pub(super) fn clear(&self) {
         self.lock().clear();
     }

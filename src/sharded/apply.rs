@@ -1,4 +1,5 @@
-//! Carries out a plan. The status comes first, so that nothing happens that it does not record.
+//! Executes the plan of a `ShardedPipeline`. The status is written first, so that it records every
+//! action before that happens.
 
 use futures::future::{join, join_all};
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;

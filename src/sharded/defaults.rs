@@ -15,7 +15,7 @@ use crate::{
     kubernetes::store::Caches,
 };
 
-/// The effective `ShardedPipeline`, the defaults for its status, and why the operator must not follow it.
+/// The effective `ShardedPipeline`, the defaults for its status, and why the operator must not apply it.
 pub(super) fn effective(
     parent: &ShardedPipeline,
     caches: &Caches,

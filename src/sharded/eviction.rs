@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep};
 use super::migration::{counted_memory, info};
 use crate::redis_client::{Connection, Error};
 
-/// How long one reconcile lets the server evict, and how often it looks.
+/// How long one reconcile lets the server evict, and how often it checks.
 const WAIT: (Duration, Duration) = (Duration::from_secs(2), Duration::from_millis(10));
 
 /// Frees up to about `bytes`. The caller checks what is left.

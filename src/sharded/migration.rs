@@ -25,12 +25,12 @@ use crate::{
 
 /// The limit of each request. A server that starts a migration forks.
 const LIMIT: Duration = Duration::from_secs(2);
-/// How long one reconcile waits for a replica to reach its master's offset, and how often it looks.
+/// How long one reconcile waits for a replica to reach its master's offset, and how often it checks.
 const CATCH_UP: (Duration, Duration) = (Duration::from_secs(2), Duration::from_millis(10));
 
 /// With `appendfsync everysec`, an fsync begins within this time of a write, unless the previous one still runs.
 const FSYNC_PERIOD: Duration = Duration::from_millis(1200);
-/// How long one fsync is awaited, and how often it is looked at. A saturated disk always has one pending.
+/// How long one fsync is awaited, and how often it is checked. A saturated disk always has one pending.
 const FSYNC_WAIT: (Duration, Duration) = (Duration::from_secs(5), Duration::from_millis(20));
 
 /// What Valkey's source needs on the target: any command of a replication stream, but not `PSYNC`.

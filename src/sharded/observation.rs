@@ -26,7 +26,7 @@ pub(super) struct Observation {
     pub(super) parent: ShardedPipeline,
     /// The defaults that apply. The template of `parent` already includes them.
     pub(super) defaults: Option<crate::api::defaults::Fragment>,
-    /// Why the spec cannot be followed.
+    /// Why the spec is invalid.
     pub(super) invalid: Option<String>,
     /// What in the template may keep the cluster from resharding.
     pub(super) warnings: Vec<String>,

@@ -217,7 +217,7 @@ fn identities(observed: &Observation, step: &MigrationStep) -> BTreeMap<String, 
     all
 }
 
-/// Puts the questions to the servers. A server that does not answer is left out.
+/// Sends the queries to the servers. A server that does not answer is left out.
 pub(super) async fn servers(
     observed: &Observation,
     questions: &[Question],

@@ -40,7 +40,7 @@ const BLOCKED: Duration = Duration::from_secs(5);
 const WAITING: Duration = Duration::from_secs(1);
 /// The shortest poll interval while servers migrate. It grows with the age of the step, up to [`WAITING`].
 const MOVING: Duration = Duration::from_millis(50);
-/// The same around a cut-over, which the servers complete within 100 ms.
+/// Replaces [`MOVING`] around a cut-over, which the servers complete within 100 ms.
 const CUTTING_OVER: Duration = Duration::from_millis(20);
 /// The status stores times in whole seconds, so a step may be this much younger than it seems.
 const ROUNDING: Duration = Duration::from_secs(1);

@@ -1,8 +1,8 @@
-//! Traces: what the operator does, as spans for an `OpenTelemetry` collector, by OTLP over HTTP.
+//! Exports traces to an `OpenTelemetry` collector, by OTLP over HTTP.
 //!
-//! Each pass over a Pipeline is a trace. Its spans are questions and orders to servers, and requests to the API server. They
-//! wait in a queue of bounded length that a thread of its own empties, so a collector that is away or slow costs spans and
-//! nothing else. Nothing secret is in a span: its fields are names, addresses, and words that the program itself chose.
+//! Each reconcile is one trace. Its spans are the queries and commands to servers, and the requests to the API server. A
+//! dedicated thread exports them from a bounded queue, so a slow or missing collector loses spans but never delays the operator.
+//! Spans contain no secrets: their fields are names, addresses and the program's own fixed words.
 
 use std::{
     pin::Pin,
@@ -28,45 +28,45 @@ use tracing::{
 };
 use tracing_subscriber::{Layer, filter::dynamic_filter_fn, layer::Context, registry::LookupSpan};
 
-/// What the operator is called in traces.
+/// The operator's service name in traces.
 const SERVICE: &str = "pipeline-operator";
-/// Where collectors take spans.
+/// The OTLP path for spans.
 const PATH: &str = "/v1/traces";
 /// How long the collector may take to accept spans.
 const ANSWER_LIMIT: Duration = Duration::from_secs(5);
-/// The longest answer of a collector that is read, in bytes: it has little to say.
+/// The most bytes that are read of a collector's response.
 const ANSWER_BYTES_MAX: usize = 65_536;
-/// How long the process waits at its end for the collector to accept the last spans.
+/// How long the process waits at shutdown for the collector to accept the last spans.
 const FAREWELL_LIMIT: Duration = Duration::from_secs(1);
 
 /// Why no traces can be sent with these settings.
 #[derive(Debug, thiserror::Error)]
 pub enum InvalidSettings {
-    /// The address is no HTTP address.
+    /// The endpoint is not an `http://` URL.
     #[error("traces cannot be sent to {endpoint:?}: write it as http://HOST:4318")]
     Endpoint {
-        /// What was given.
+        /// The configured value.
         endpoint: String,
     },
-    /// A variable of `OpenTelemetry` asks for what is not there.
+    /// An `OpenTelemetry` environment variable asks for something unsupported.
     #[error("traces cannot be sent as the environment wants it")]
     Environment {
-        /// What is wrong with it.
+        /// The exporter's error.
         source: ExporterBuildError,
     },
 }
 
-/// Sends spans until it is dropped, the last ones then.
+/// Exports spans, and flushes the remaining ones when it is dropped.
 #[derive(Debug)]
 pub struct Traces {
     provider: SdkTracerProvider,
 }
 
 impl Traces {
-    /// Begins to send to the collector at `endpoint`, on `runtime`, what the process in `pod` does.
+    /// Starts to export to the collector at `endpoint`, using `runtime`. `pod` identifies this process in the traces.
     ///
     /// # Errors
-    /// When the settings can never work. Whether there is a collector is not asked.
+    /// If the settings are invalid. It does not check that the collector is reachable.
     pub fn start(endpoint: &str, pod: &str, runtime: &Handle) -> Result<Self, InvalidSettings> {
         if !endpoint.starts_with("http://") {
             let endpoint = endpoint.to_owned();
@@ -96,7 +96,7 @@ impl Traces {
         Ok(Self { provider })
     }
 
-    /// Makes spans of what `tracing` hears.
+    /// The `tracing` layer that exports spans.
     pub(crate) fn layer<S>(&self) -> impl Layer<S> + use<S>
     where
         S: Subscriber + for<'span> LookupSpan<'span>,
@@ -129,18 +129,18 @@ impl Drop for Traces {
     }
 }
 
-/// The operator's own spans, and of its log what stands there by default.
+/// Matches the operator's own spans, and its log events at level INFO or above.
 fn is_ours(metadata: &Metadata<'_>) -> bool {
     let is_told = metadata.is_span() || *metadata.level() <= LevelFilter::INFO;
     is_told && metadata.target().starts_with("pipeline_operator") && !is_request(metadata)
 }
 
-/// Requests to the API server. Told are those of a pass, not those by which the operator watches and keeps its Lease.
+/// Matches requests to the API server. Only those within a reconcile are exported, not watches or Lease renewals.
 fn is_request(metadata: &Metadata<'_>) -> bool {
     metadata.is_span() && metadata.name() == "HTTP"
 }
 
-/// Does some work within a span, which shows as failed, and why, if the work fails. For that the span needs the field
+/// Runs `work` in a span, and marks the span as failed with `reason` if it returns an error. The span must declare the field
 /// `otel.status_description`.
 pub(crate) async fn within<T, E, Reason: AsRef<str>>(
     span: Span,
@@ -154,7 +154,7 @@ pub(crate) async fn within<T, E, Reason: AsRef<str>>(
     done
 }
 
-/// Carries spans to the collector on the operator's runtime: they come from a thread that has none.
+/// Sends spans to the collector on the operator's runtime, because the exporter's thread has none.
 #[derive(Debug)]
 struct Courier {
     client: Client<HttpConnector, Full<Bytes>>,
@@ -163,7 +163,7 @@ struct Courier {
 }
 
 impl Courier {
-    /// Tells once that the collector takes nothing, and once that it does again.
+    /// Logs once when deliveries start to fail, and once when they recover.
     fn note(&self, answer: &Result<Response<Bytes>, HttpError>) {
         let trouble = match answer {
             Ok(answer) if answer.status().is_success() => None,

@@ -95,7 +95,7 @@ impl<K: Resource<DynamicType = ()> + Clone + 'static> Cache<K> {
         found
     }
 
-    /// Identifies the result of a read. There is none without an index, or while the watch has yet to deliver a write of ours.
+    /// Identifies the result of a read. `None` without an index, or while the watch has yet to deliver one of the operator's writes.
     fn stamp(&self, scope: Scope, key: &NamespacedName) -> Option<u64> {
         let (written, index) = (self.written(), self.index()?);
         match scope {

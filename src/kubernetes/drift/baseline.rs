@@ -1,4 +1,4 @@
-//! Tells what admission rewrote from what another client changed later. Pure.
+//! Distinguishes fields that admission rewrote from those that another client changed later. Pure.
 //!
 //! The response to a write shows what admission made of it, such as raised resource requests.
 //! Writing again cannot undo that, so those values are the baseline for drift.

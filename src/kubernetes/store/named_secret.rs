@@ -1,7 +1,8 @@
-//! The Secrets that specs name: each Pipeline's is watched by itself, so that nobody else's is read.
+//! Watches the users' Secrets that specs refer to, each one individually, so that the operator
+//! reads no unrelated Secret.
 //!
-//! A watch of a single object costs no request while nothing changes. What was read last stays when a
-//! watch is lost.
+//! A watch of a single object causes no requests while nothing changes. If a watch is lost, the
+//! last content is kept.
 
 use std::{
     collections::BTreeMap,
@@ -27,25 +28,25 @@ use crate::kubernetes::{
     request::Api,
 };
 
-/// How long a pass waits for a Secret that was never read; a change wakes the next pass anyway.
+/// How long a reconcile waits for a Secret's first read. A later result triggers another reconcile.
 const FIRST_READING: Duration = Duration::from_secs(1);
 
 /// What is known of a Secret that a spec names.
 #[derive(Clone, Default)]
 pub enum Reading {
-    /// Nothing yet.
+    /// It has not been read yet.
     #[default]
     Unread,
-    /// There is none.
+    /// It does not exist.
     Missing,
-    /// The API server does not give it to us; its words.
+    /// The API server refused the read, with this message.
     Refused(String),
-    /// What is in it.
+    /// Its content.
     Found(Arc<Secret>),
 }
 
 impl fmt::Debug for Reading {
-    /// Leaves out what is in it.
+    /// Omits the content.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Unread => "Unread",
@@ -76,7 +77,7 @@ impl Drop for Watched {
     }
 }
 
-/// All of them, by the Pipelines that name them and by their names.
+/// The watched Secrets, by the Pipeline that refers to them and by name.
 #[derive(Clone)]
 pub struct NamedSecrets {
     client: Client,
@@ -92,7 +93,7 @@ impl fmt::Debug for NamedSecrets {
 }
 
 impl NamedSecrets {
-    /// None yet. Changes of a Secret wake the Pipeline that names it.
+    /// Starts without watches. A change of a Secret wakes the Pipeline that refers to it.
     #[must_use]
     pub fn new(client: Client, wake: UnboundedSender<ObjectRef<Guarded>>) -> Self {
         Self {
@@ -103,9 +104,8 @@ impl NamedSecrets {
         }
     }
 
-    /// Watches the Secrets that a Pipeline names now, and no others for it any more.
-    ///
-    /// Waits a moment for those that were never read.
+    /// Watches exactly these Secrets for a Pipeline, and waits briefly for those that have not been
+    /// read yet.
     pub async fn follow(&self, pipeline: &NamespacedName, secrets: &[&str]) {
         if secrets.is_empty() {
             return self.forget(pipeline);
@@ -123,7 +123,7 @@ impl NamedSecrets {
         };
         let is_read = |reading: &Reading| !matches!(reading, Reading::Unread);
         let all = join_all(readings.into_iter().map(async |mut reading| {
-            // A watch that has ended says nothing more.
+            // If a watch has ended, there is nothing to wait for.
             drop(reading.wait_for(is_read).await);
         }));
         if tokio::time::timeout(FIRST_READING, all).await.is_err() {
@@ -131,7 +131,7 @@ impl NamedSecrets {
         }
     }
 
-    /// What is known of a Secret that a Pipeline names; nothing before it is watched.
+    /// The state of a Secret that a Pipeline refers to. It is `Unread` until the Secret is watched.
     #[must_use]
     pub fn get(&self, pipeline: &NamespacedName, name: &str) -> Reading {
         let watched = self.watched();
@@ -167,7 +167,7 @@ impl NamedSecrets {
         reads.iter().all(is_same)
     }
 
-    /// Lets a Secret be read so, without a watch.
+    /// Sets a Secret's state without a watch.
     #[cfg(test)]
     pub fn put(&self, pipeline: &NamespacedName, name: &str, reading: Reading) {
         let watched = Watched {
@@ -179,7 +179,7 @@ impl NamedSecrets {
         known.insert(name.to_owned(), watched);
     }
 
-    /// Watches no Secrets for a Pipeline any more.
+    /// Stops a Pipeline's watches.
     pub fn forget(&self, pipeline: &NamespacedName) {
         self.watched().remove(pipeline);
     }
@@ -214,10 +214,10 @@ impl NamedSecrets {
     }
 }
 
-/// What a watch has said; nothing when it was merely lost.
+/// Converts a watch result. `None` if the watch was only interrupted.
 ///
-/// Whatever keeps a Secret from being read for the first time is told. Later only that we may not read
-/// it any more: everything else passes, and what was read is still the best that is known.
+/// Before the first read, any error from the API server is reported. Afterwards only a missing
+/// permission is: other errors are temporary, and the last content is still the best available.
 fn read(news: watcher::Result<Option<Secret>>, is_unread: bool) -> Option<Reading> {
     match news {
         Ok(Some(secret)) => Some(Reading::Found(Arc::new(secret))),

@@ -1,8 +1,9 @@
-//! Which pods a kubelet has confirmed the end of.
+//! Remembers the pods that a kubelet has confirmed as stopped, which proves that their servers
+//! accept no more writes.
 //!
-//! A pod that was removed by force vanishes from the API while its processes may run on. One that
-//! was stopped by its kubelet says so in its last version, which only a watch sees. Forgotten with
-//! the process: then other evidence is needed, which takes longer.
+//! A force-deleted pod disappears from the API while its processes may still run. A pod that its
+//! kubelet stopped shows that in its last version, which only a watch sees. The record is lost when
+//! the operator restarts; a bootstrap then needs other evidence, which takes longer.
 
 use std::{
     collections::{BTreeSet, VecDeque},
@@ -27,7 +28,7 @@ struct Uids {
 }
 
 impl TerminatedPods {
-    /// Takes note of a pod's version.
+    /// Records a pod if this version shows that it has stopped.
     pub fn note(&self, pod: &Pod) {
         let Some(uid) = pod.metadata.uid.clone().filter(|_| has_ended(pod)) else {
             return;
@@ -43,7 +44,7 @@ impl TerminatedPods {
         }
     }
 
-    /// Those of the given uids whose end was confirmed.
+    /// Those of the given uids that are confirmed as stopped.
     #[must_use]
     pub fn among(&self, uids: &[&str]) -> BTreeSet<String> {
         let known = self.0.lock().unwrap_or_else(PoisonError::into_inner);

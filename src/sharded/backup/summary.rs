@@ -9,7 +9,7 @@ use crate::api::{
     shard_backup::{ShardedBackup, ShardedRestore},
 };
 
-/// The reasons of those conditions that pass by themselves.
+/// The reasons of those conditions that resolve by themselves.
 const TRANSIENT: [Reason; 3] = [Reason::Restoring, Reason::NotYet, Reason::AwaitingBackup];
 
 /// The shards that have slots, in order. Those that a resharding has added or drained have nothing to lose.

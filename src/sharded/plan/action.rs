@@ -1,4 +1,4 @@
-//! What a plan consists of.
+//! The parts of a `ShardedPipeline`'s plan: writes to the API server, commands to masters, and events. Pure data.
 
 use std::time::Duration;
 

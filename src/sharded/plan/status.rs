@@ -112,7 +112,7 @@ pub(super) fn complete(observed: &Observation, findings: &Findings, plan: &mut P
     );
 }
 
-/// Rewrites the remedies of a cluster that the chart made.
+/// Rewrites the remedies to name Helm values, if the chart created the cluster.
 fn name_chart_values(
     observed: &Observation,
     verdicts: &mut [Verdict],

@@ -119,7 +119,7 @@ impl Stage<'_> {
         servers.any(|server| server.owner == Some(shard))
     }
 
-    /// Whether any server has heard of the cut-over. That news is final.
+    /// Whether any server has seen the cut-over, which makes it final.
     fn has_moved(&self) -> bool {
         // The source no longer recognizes a target whose servers have all been replaced.
         let is_gone = self.source.is_some_and(|master| master.owner.is_none());
