@@ -1,6 +1,6 @@
-//! The command line: how the server is started, and where it, the Dukes and the password are.
+//! Parses the agent's command line: the server's command, and where to find the server, the Dukes and the password.
 //!
-//! Decides only what words mean. No secret is among them: the password is in a file.
+//! No option holds a secret. The password is read from a file.
 
 use std::ffi::OsString;
 use std::fmt;
@@ -18,15 +18,15 @@ mod environment;
 /// What the command line asks for.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Arguments {
-    /// Print how the agent is started.
+    /// Print the usage text.
     Help,
-    /// Do nothing until told to stop.
+    /// Wait for a termination signal, and run the forwarder if one is configured.
     Idle,
-    /// Leave a copy of the program in this folder.
+    /// Copy the program into this directory.
     Install(PathBuf),
-    /// Tell the agent at this socket to stop, and wait until its server may be stopped.
+    /// Ask the agent at this socket to stop, and wait until its server may be stopped.
     PreStop(PathBuf),
-    /// Run.
+    /// Run a server.
     Run(Box<Settings>),
     /// Print the version.
     Version,
@@ -35,9 +35,9 @@ pub enum Arguments {
 /// Where the agent finds its server.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Server {
-    /// A socket in the file system, as of a server that speaks nothing but TLS on its port.
+    /// A Unix socket, for example of a server whose port accepts only TLS.
     Socket(PathBuf),
-    /// An address of the host's own.
+    /// A local TCP address.
     Tcp(SocketAddr),
 }
 
@@ -61,39 +61,39 @@ impl FromStr for Server {
     }
 }
 
-/// What the agent is told at its start.
+/// The agent's settings from the command line.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Settings {
-    /// The address by which the Dukes know the server, without its port; probes are answered on it.
+    /// The IP address by which the Dukes know the server. The agent serves HTTP on it.
     pub announce_ip: IpAddr,
     /// Where the cgroup file system is mounted.
     pub cgroup: PathBuf,
     /// The server's program and its arguments.
     pub command: Vec<OsString>,
-    /// The folder with the server's data. Without it nobody notes where that comes from.
+    /// The server's data directory. Without it, the agent records no lineage and attempts no recovery.
     pub data: Option<PathBuf>,
     /// `HOST:PORT` of the Dukes. Each connection may reach another one.
     pub dukes: String,
-    /// A file with the number of replicas that have to follow a master which has not heard the Dukes yet. Where there is no such
-    /// file that master takes writes without a lease.
+    /// A file with the number of replicas that a master needs until it has reached the Dukes. Without that file, such a master
+    /// accepts writes without a lease.
     pub followers: Option<PathBuf>,
-    /// How long the server and the agent have from being told to stop until they are killed.
+    /// The time from a request to stop until the server and the agent are killed.
     pub grace_period: Duration,
     /// Directories whose `*.so` files the server loads as modules.
     pub modules: Vec<PathBuf>,
-    /// The port of `/ready` and the other pages.
+    /// The HTTP port.
     pub port: u16,
     /// The socket at which `pre-stop` finds the agent.
     pub pre_stop: Option<PathBuf>,
-    /// How often in a row a server that ends is started again, before the agent ends with it.
+    /// The maximum number of consecutive server restarts, after which the agent exits.
     pub restarts: u32,
-    /// The server.
+    /// The server's address.
     pub server: Server,
-    /// A shell script that is run before the server is stopped, beside the hand-over.
+    /// A shell script that runs concurrently with the handover, before the server is stopped.
     pub shutdown: Option<PathBuf>,
-    /// The folder with the certificate by which Dukes are asked while the server encrypts its own links.
+    /// The directory with the certificate that the agent uses while the server replicates over TLS.
     pub tls: Option<PathBuf>,
-    /// The port on which the server speaks TLS, if it does.
+    /// The server's TLS port, if it has one.
     pub tls_port: Option<u16>,
     /// The folder with the password, in the file `agent`.
     pub users: PathBuf,
@@ -119,7 +119,7 @@ impl Settings {
     }
 }
 
-/// A command line that cannot be obeyed.
+/// An invalid command line.
 #[derive(Clone, Debug, Eq, Error, PartialEq)]
 pub enum ArgumentError {
     /// A value that does not fit its option.
@@ -129,24 +129,24 @@ pub enum ArgumentError {
         option: String,
         /// The value.
         value: String,
-        /// What a value looks like.
+        /// The expected form of the value.
         wanted: &'static str,
     },
-    /// An option that has to be given.
+    /// A required option is missing.
     #[error("{0} is missing; --help lists all options")]
     Missing(&'static str),
-    /// An option without a value behind it.
+    /// An option lacks its value.
     #[error("{0} needs a value")]
     NoValue(String),
-    /// A word that is no option.
+    /// An unknown option.
     #[error("unknown option '{0}'; --help lists all options")]
     Unknown(String),
 }
 
-/// The port of servers that were given no other.
+/// The servers' default port.
 const SERVER_PORT: u16 = 6379;
 
-/// How the agent is started.
+/// The usage text.
 pub const USAGE: &str =
     "Usage: duke-agent --announce-ip IP --dukes HOST:PORT --users FOLDER [OPTION VALUE]... -- COMMAND [ARGUMENT]...
        duke-agent install FOLDER
@@ -191,11 +191,11 @@ Commands:
   pre-stop  Ask the agent at SOCKET to switch over, and wait for it; a signal to the agent then stops the server at once
 ";
 
-/// Reads the words after the program's name.
+/// Parses the arguments after the program's name.
 ///
 /// # Errors
 ///
-/// A word that is no option, a value that does not fit, or an option that is missing.
+/// An option is unknown or missing, or has an invalid value.
 pub fn parse(words: impl IntoIterator<Item = OsString>) -> Result<Arguments, ArgumentError> {
     let mut words = words.into_iter().peekable();
     if words.next_if(|word| word == "idle").is_some() {

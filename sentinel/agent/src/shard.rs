@@ -41,7 +41,7 @@ const BUS_PROTECTED_SINCE: (u32, u32) = (8, 11);
 const MASTER_TIMEOUT: Duration = Duration::from_secs(2);
 /// The interval between checks.
 const PERIOD: Duration = Duration::from_secs(1);
-/// The same while the server joins its master. After a change of role the interval doubles from this value.
+/// The interval while the server joins its master. After a role change it doubles from this value.
 const PERIOD_JOINING: Duration = Duration::from_millis(100);
 
 /// The shard's settings, and what the running server was started with.
@@ -145,7 +145,7 @@ impl Shard {
         }
     }
 
-    /// Takes the steps that are due. Returns whether the server has yet to join a known master.
+    /// Runs the steps that are due. Returns whether the server has yet to join a known master.
     async fn check(&self, membership: &mut Membership, link: &mut MasterLink) -> bool {
         let named = self.dukes.consult_known().await.map(|it| it.master);
         let master = match named {
@@ -216,7 +216,7 @@ impl Shard {
     /// The view of the server at `address`, if it is a master and accepts the agent's password.
     async fn view_of(&self, address: SocketAddr, kept: &mut MasterLink) -> Option<View> {
         let ask = async {
-            // Taken out meanwhile, so that a reply that timed out cannot answer the next request.
+            // Take the link out while it is in use, so that a late reply cannot answer the next request.
             let mut link = match kept.take() {
                 Some((known, link)) if known == address => link,
                 Some(_) | None => self.connect(address).await?,

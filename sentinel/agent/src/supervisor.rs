@@ -1,13 +1,13 @@
-//! The server as the agent's child: started, started again when it ends, and stopped.
+//! Runs the server as the agent's child process: starts it, restarts it when it exits, and stops it.
 //!
 //! ```text
-//!             it ends             its clients have followed, and the pause is over
-//!  ─▶ runs ──────────▶ is away ─┬─────────────────────────────────────────────────▶ runs
-//!                               └─ it never came up, or ends again and again ─────▶ the agent ends with its exit code
+//!               exits             its clients have moved, and the back-off is over
+//!  ─▶ running ─────────▶ down ─┬───────────────────────────────────────────────────▶ running
+//!                              └─ it never started, or keeps exiting ──────────────▶ the agent exits with its code
 //! ```
 //!
-//! The relay may listen at the server's address meanwhile. It keeps the server from being started for so long, so that
-//! neither finds the port taken by the other.
+//! The relay may listen at the server's address between two runs. It blocks the restart meanwhile, so that neither finds the port
+//! taken by the other.
 
 mod backoff;
 mod child;
@@ -53,7 +53,7 @@ use crate::persistence::stand_in;
 use crate::readiness::{Contact, Knowledge, Replication, Role};
 use crate::settings::Settings;
 
-/// When a server is told again to stop. One that cannot save its data goes on, and does not try again by itself.
+/// The interval at which `SIGTERM` is repeated. A server that cannot save its data keeps running, and does not retry by itself.
 const INSIST: Duration = Duration::from_secs(5);
 /// The exit code after SIGKILL.
 const KILLED: ExitCode = 137;
@@ -65,24 +65,24 @@ pub(crate) struct Supervisor {
     command: Vec<OsString>,
     /// The output of the server's `--version`.
     version: OnceCell<String>,
-    /// The folder with the server's data, if that is known.
+    /// The server's data directory, if it is known.
     data: Option<PathBuf>,
-    /// How often in a row it is started again.
+    /// The maximum number of consecutive restarts.
     restarts: u32,
     reaper: Arc<Reaper>,
-    /// From its start until nothing of it is left.
+    /// Set from the server's start until its whole process group has exited.
     server: Mutex<Option<Child>>,
     output: Mutex<Option<Output>>,
     pub(crate) memory: Arc<Memory>,
     shedding: Shedding,
-    /// Passed for each start.
+    /// Locked for each start, and by the relay while it has the server's address.
     gate: Gate<()>,
     metrics: Arc<Metrics>,
     is_shard: bool,
 }
 
 impl Supervisor {
-    /// For the server of these settings, which is not started yet.
+    /// Creates the supervisor without starting the server.
     pub(crate) fn new(settings: &Settings, metrics: Arc<Metrics>) -> io::Result<Self> {
         let memory = Arc::new(Memory::new(&settings.cgroup, Arc::clone(&metrics.status)));
         Ok(Self {
@@ -109,7 +109,7 @@ impl Supervisor {
         })
     }
 
-    /// The same, for a server that may run in Cluster mode.
+    /// Configures whether the server runs in Cluster mode.
     pub(crate) const fn in_cluster_mode(mut self, is_shard: bool) -> Self {
         self.is_shard = is_shard;
         self
@@ -132,7 +132,7 @@ impl Supervisor {
         }
     }
 
-    /// Has the server save and exit. [`Self::keep_running`] starts it again.
+    /// Makes the server save and exit. [`Self::keep_running`] starts it again.
     pub(crate) fn terminate(&self) {
         if let Some(server) = &*self.server() {
             server.signal(Signal::TERM);
@@ -151,7 +151,8 @@ impl Supervisor {
         takes_options(&self.command)
     }
 
-    /// Whether the agent sets [`SERVE_STALE_DATA`]: the server takes options, and its configuration is known to leave that open.
+    /// Whether the agent sets [`SERVE_STALE_DATA`]: the server takes options, and its configuration is known not to set that
+    /// directive.
     pub(crate) fn controls_stale_reads(&self) -> bool {
         let names = [SERVE_STALE_DATA, "slave-serve-stale-data"];
         server_arguments(&self.command)
@@ -168,16 +169,16 @@ impl Supervisor {
         })
     }
 
-    /// Keeps the server from being started for as long as the result lives.
+    /// Blocks the server's start until the result is dropped.
     pub(crate) async fn hold_back(&self) -> Closed<'_, ()> {
         self.gate.lock().await
     }
 
-    /// Runs the server until it is given up, and says how it ended last. If this is dropped the server goes on.
+    /// Runs and restarts the server until the back-off gives up, and returns its last exit code. Dropping the future leaves the
+    /// server running.
     ///
-    /// `before_start` returns more options for each start.
-    /// `after_end` is awaited after each end, with what was known of the server then. The result has a [`Fault`] if the server
-    /// could not load its files at startup.
+    /// `before_start` returns more options for each start. `after_end` is awaited after each exit, with the server's last known
+    /// state. The result has a [`Fault`] if the server could not load its files at startup.
     pub(crate) async fn keep_running(
         &self,
         monitor: &Monitor,
@@ -220,7 +221,7 @@ impl Supervisor {
         }
     }
 
-    /// Ends what is left of a server that has exited. Its fork would put a snapshot over the next server's.
+    /// Kills the remaining processes of a server that has exited. Its fork could overwrite the next server's snapshot.
     async fn clear(&self, server: &Child) {
         server.end_group(Signal::KILL).await;
         *self.server() = None;
@@ -270,13 +271,13 @@ impl Supervisor {
         }
     }
 
-    /// Tells the server to stop, and waits until nothing of it is left, however long it takes to save its data.
+    /// Sends `SIGTERM`, and waits until the server's whole process group has exited, however long saving takes.
     pub(crate) async fn stop(&self, monitor: &Monitor) -> ExitCode {
         let Some(server) = self.server().clone() else {
             return 0;
         };
         let code = loop {
-            // What a script does after its server's end is not disturbed.
+            // Once the server has gone, do not signal what a wrapper script runs afterwards.
             if monitor.knowledge().contact == Contact::Absent {
                 server.signal(Signal::TERM);
             } else {
@@ -286,7 +287,7 @@ impl Supervisor {
                 break code;
             }
         };
-        // A shell that is told to stop does not tell the server which it has started.
+        // A shell does not pass the signal on to the server that it started.
         let rest = || timeout(INSIST, server.end_group(Signal::TERM));
         while rest().await.is_err() {}
         *self.server() = None;
@@ -300,7 +301,7 @@ impl Supervisor {
         output.drain().await
     }
 
-    /// Runs a script by the shell of the server's image, and kills it if it has not ended by the `deadline`.
+    /// Runs a script with the image's `/bin/sh`, and kills it at the `deadline`.
     pub(crate) async fn run_script(&self, script: &Path, deadline: Instant) {
         let child = match self.reaper.spawn(Command::new("/bin/sh").arg(script)) {
             Ok(child) => child,
@@ -365,13 +366,14 @@ impl Supervisor {
         }
     }
 
-    /// Has the server read the newer of its log and its snapshot. Returns the option for that, if it takes and needs one.
+    /// The `appendonly` value that makes the server load the newer of its AOF and RDB file, if it takes options and needs one. A
+    /// server that a script starts gets a stand-in AOF instead.
     async fn appendonly(&self) -> io::Result<Option<&'static str>> {
         let Some(folder) = self.data.clone() else {
             return Ok(None);
         };
         let takes_options = takes_options(&self.command);
-        // The disk may hang, and the kubelet is to be answered meanwhile.
+        // The disk may hang, and probes must be answered meanwhile.
         let selected = spawn_blocking(move || {
             stand_in::remove_unused(&folder)?;
             let value = reading::appendonly(&folder, SystemTime::now()).unwrap_or(None);
@@ -396,7 +398,7 @@ impl Supervisor {
     }
 }
 
-/// Whether what stands behind a command is for the server, and says nothing of its log.
+/// Whether options appended to the command reach the server, and the command does not set `--appendonly` itself.
 fn takes_options(command: &[OsString]) -> bool {
     let is_appendonly = |word: &OsString| word.eq_ignore_ascii_case("--appendonly");
     server_arguments(command).is_some_and(|arguments| !arguments.iter().any(is_appendonly))

@@ -1,4 +1,4 @@
-//! The text of `nodes.conf` for a server's start: a random node ID, and always the role of replica.
+//! Generates the `nodes.conf` for each start of a shard's server: a random node ID, and always the role of replica.
 
 use std::io::{self, ErrorKind};
 use std::net::{Ipv4Addr, SocketAddr};
@@ -11,7 +11,7 @@ use duke_resp::slots::parse_range;
 use super::view::{Address, Node, PLACEHOLDER_BUS_PORT, View};
 use crate::settings::ShardVariables;
 
-/// No server listens there, as with `replicaof 127.0.0.1 1` in an unsharded group.
+/// The default source of a placeholder. No server listens there, as with `replicaof 127.0.0.1 1` in an unsharded group.
 const NOWHERE: (Ipv4Addr, u16) = (Ipv4Addr::LOCALHOST, 1);
 
 /// A failed master that exists only in `nodes.conf`. It holds the shard's slots, so that its replica gets them when promoted.
@@ -61,7 +61,7 @@ fn parse_slots(text: &str) -> Result<String, String> {
     Ok(ranges.collect::<Result<Vec<_>, _>>()?.join(" "))
 }
 
-/// One start of the server.
+/// The cluster identity for one start of the server.
 #[derive(Debug)]
 pub(super) struct Identity<'a> {
     pub(super) id: String,
@@ -125,7 +125,7 @@ impl<'a> Identity<'a> {
         )) + &self.ending(&id, epoch.as_millis())
     }
 
-    /// The server replaces its own ports with the configured ones.
+    /// The server's own line and the `vars` line. The server replaces its ports with the configured ones.
     fn ending(&self, master: &str, epoch: u128) -> String {
         let (id, field) = (&self.id, self.shard_field());
         let (ip, port) = (self.announced.ip(), self.announced.port());

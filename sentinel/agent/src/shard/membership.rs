@@ -1,7 +1,8 @@
-//! Compares the server's view with that of its shard's master, and decides what brings the server into the cluster. Pure.
+//! Compares the server's view of the cluster with that of its shard's master, and decides the steps that make it a member. Does no
+//! I/O.
 //!
-//! The Dukes forget unreachable servers when they promote a replica, so that an abandoned master cannot depose its successor.
-//! Such an identity must never return: its server is restarted, and only a server that was never a member sends `MEET`.
+//! The Dukes forget unreachable servers when they promote a replica, so that an abandoned master cannot depose its successor. Such
+//! an identity must never return: its server is restarted, and only a server that was never a member sends `MEET`.
 
 use std::iter;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! A server's view of the cluster, from `CLUSTER NODES`. Pure.
+//! Parses a server's view of the cluster from `CLUSTER NODES`.
 
 use std::fmt;
 use std::net::IpAddr;

@@ -1,4 +1,4 @@
-//! What the [gate](crate::gate) reports: its page for the operator, its metrics, and its say in the pod's readiness.
+//! The state that the [gate](crate::gate) reports: its page for the operator, its metrics, and its effect on the pod's readiness.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -18,7 +18,7 @@ const LOG_INTERVAL: Duration = Duration::from_mins(1);
 /// What the gate does. The variant names are the wire format.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Mode {
-    /// Passes replies without waiting, while the class is being turned off.
+    /// Passes replies without waiting, while synchronous replication is being turned off.
     Passing,
     /// Holds replies.
     Holding,
@@ -44,7 +44,7 @@ struct State {
     is_swept: bool,
     is_forwarding: bool,
     is_stopping: bool,
-    /// The count in use, while the server is a master with a mandate.
+    /// The confirmation count in use, while the server is a master that the Dukes have authorised.
     confirmations: Option<usize>,
     /// Since when replies have waited for replicas, if that is overdue.
     waiting_since: Option<Instant>,
@@ -138,7 +138,7 @@ impl GateStatus {
         self.held_bytes.set(0);
     }
 
-    /// Returns whether that is a change.
+    /// Returns whether the error has changed.
     pub(crate) fn set_error(&self, error: Option<String>) -> bool {
         let mut state = self.state();
         let is_new = state.error != error;

@@ -1,7 +1,7 @@
-//! Lets one server of a group fork at a time, and lets a replica lag only while the group can do without it. Pure.
+//! Lets one server of a group fork at a time, and lets a replica lag only while enough others are in sync. Does no I/O.
 //!
-//! The master's agent decides, because it sees every replica. A turn expires unless its holder renews it, so a new master starts
-//! without one.
+//! The master's agent decides, because it sees every replica. A turn expires unless its holder renews it, so a new master needs no
+//! state from its predecessor.
 
 use std::collections::VecDeque;
 use std::net::IpAddr;
@@ -23,7 +23,7 @@ const REPORT_LIFE: Duration = Duration::from_secs(2);
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) struct Request {
     pub(crate) host: IpAddr,
-    /// Whether the fork runs already, as one does that the server or a client has started.
+    /// Whether the fork is already running, because the server or a client started it.
     pub(crate) is_running: bool,
     /// The offset up to which the replica has received the master's writes.
     pub(crate) received: u64,
@@ -83,7 +83,7 @@ pub(crate) struct Turns {
 }
 
 impl Turns {
-    /// Takes in the server's `INFO`, in a group that has this many `replicas` besides its master.
+    /// Records the server's `INFO`, in a group that has this many `replicas` besides its master.
     pub(crate) fn observe(&mut self, info: &Info, is_busy: bool, replicas: usize, now: Instant) {
         let offset = info
             .get("master_repl_offset")

@@ -1,35 +1,35 @@
-//! Whether a server that has ended is started again by its agent, and how soon: pure.
+//! Decides whether and when the agent restarts a server that has exited. Does no I/O.
 //!
-//! What does not heal by a restart is left to whoever runs the container. Kubernetes then shows it: with the exit code, the
-//! last words and a count of restarts.
+//! If restarts do not help, the agent exits and leaves the failure to the container runtime. Kubernetes then shows the exit code,
+//! the last log lines and a restart count.
 
 use std::time::Duration;
 
-/// Before the first restart; each further one in a row waits twice as long.
+/// The delay before the first restart. It doubles with each consecutive one.
 const FIRST_PAUSE: Duration = Duration::from_millis(100);
 /// The longest pause.
 const PAUSE_MAX: Duration = Duration::from_secs(5);
-/// Whoever has run for so long has no part in what happened before.
+/// A run of this length resets the count of restarts.
 const STEADY: Duration = Duration::from_mins(1);
 
-/// How one process of the server fared.
+/// The outcome of one run of the server.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Life {
     pub(super) length: Duration,
-    /// Whether it had read its configuration and its data, and told its role.
+    /// Whether the server loaded its configuration and data, and reported its role.
     pub(super) came_up: bool,
 }
 
 /// The restarts of one server.
 #[derive(Debug)]
 pub(super) struct Backoff {
-    /// How many there may be in a row.
+    /// The maximum number of consecutive restarts.
     allowed: u32,
     in_a_row: u32,
 }
 
 impl Backoff {
-    /// With so many restarts in a row.
+    /// Allows this many consecutive restarts.
     pub(super) const fn new(allowed: u32) -> Self {
         Self {
             allowed,
@@ -42,7 +42,7 @@ impl Backoff {
         self.in_a_row = self.in_a_row.min(self.allowed / 2);
     }
 
-    /// The pause after this life; nothing if there is to be no other.
+    /// The delay before the next start, or `None` if the agent should give up.
     pub(super) fn after(&mut self, life: Life) -> Option<Duration> {
         if life.length >= STEADY {
             self.in_a_row = 0;

@@ -1,7 +1,7 @@
-//! The agent's children, and the duty of a container's first process: to reap whoever ends.
+//! Starts and signals the agent's child processes, and reaps all that exit, as a container's first process must.
 //!
-//! Each child begins a process group. What it forks (a server for its snapshots, a shell for the server) belongs to that, is
-//! signalled with it, and comes to the agent as an orphan when the child ends.
+//! Each child leads its own process group. Its descendants, such as a server's snapshot fork or a shell's server, are in that group
+//! and can be signalled with it. They are reparented to the agent when the child exits.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -19,15 +19,15 @@ use tokio::sync::watch;
 use tokio::time::sleep;
 use tracing::debug;
 
-/// From one look for the rest of a group to the next.
+/// The interval between checks for remaining processes of a group.
 const LOOK: Duration = Duration::from_millis(5);
-/// What is added to the number of the signal that ended a process, as shells and container runtimes do it.
+/// The offset that shells and container runtimes add to the number of a fatal signal.
 const SIGNALLED: i32 = 128;
 
-/// How a process ended, as a container tells it: its exit code, or 128 and the signal that ended it.
+/// A process's exit code as a container reports it: 128 plus the signal's number if it was killed.
 pub(super) type ExitCode = u8;
 
-/// Starts children and reaps them. A process has one: it takes the ends of all.
+/// Starts children and reaps them. A process may have only one, because it collects every child's exit status.
 #[derive(Debug, Default)]
 pub(super) struct Reaper {
     awaited: Mutex<BTreeMap<RawPid, watch::Sender<Option<ExitCode>>>>,
@@ -41,7 +41,7 @@ pub(super) struct Child {
 }
 
 impl Reaper {
-    /// Reaps from now on: orphans, too, also where this process is not the first of a container.
+    /// Starts reaping. The agent becomes a subreaper, so it also gets orphans when it is not a container's first process.
     pub(super) fn start() -> io::Result<Arc<Self>> {
         let mut ends = signal(SignalKind::child())?;
         set_child_subreaper(Some(getpid()))?;
@@ -55,9 +55,9 @@ impl Reaper {
         Ok(reaper)
     }
 
-    /// Starts a child, which writes where the agent does.
+    /// Starts a child in a new process group.
     pub(super) fn spawn(&self, command: &mut Command) -> io::Result<Child> {
-        // Held from before: the child is awaited before anybody can reap it.
+        // Lock first, so that the child is registered before it can be reaped.
         let mut awaited = self.awaited();
         let pid = Pid::from_child(&command.process_group(0).spawn()?);
         let (tell, end) = watch::channel(None);
@@ -65,7 +65,7 @@ impl Reaper {
         Ok(Child { pid, end })
     }
 
-    /// One signal may stand for many ends.
+    /// Reaps all exited children, because one `SIGCHLD` may cover several.
     fn reap(&self) {
         let mut awaited = self.awaited();
         while let Ok(Some((pid, status))) = wait(WaitOptions::NOHANG) {
@@ -90,7 +90,7 @@ impl Child {
         }
     }
 
-    /// Sends a signal to whoever is left of its group.
+    /// Signals all remaining processes of the child's group.
     pub(super) fn signal_group(&self, signal: Signal) {
         if let Err(error) = kill_process_group(self.pid, signal) {
             debug!(%error, "could not signal a child's group");
@@ -100,12 +100,12 @@ impl Child {
     /// Waits until the child itself has ended.
     pub(super) async fn ended(&self) -> ExitCode {
         let mut end = self.end.clone();
-        // The other end is dropped only when it has told.
+        // The sender is dropped only after it has sent the exit code.
         let told = end.wait_for(Option::is_some).await;
         told.ok().and_then(|code| *code).unwrap_or(ExitCode::MAX)
     }
 
-    /// Sends a signal to whoever is left of its group, and waits until nobody is.
+    /// Signals the child's group, and waits until all its processes have exited.
     pub(super) async fn end_group(&self, signal: Signal) {
         self.signal_group(signal);
         while self.has_processes() {
@@ -113,7 +113,7 @@ impl Child {
         }
     }
 
-    /// Whether anybody of its group is there.
+    /// Whether the child's group still has a process.
     pub(super) fn has_processes(&self) -> bool {
         test_kill_process_group(self.pid).is_ok()
     }

@@ -1,4 +1,4 @@
-//! Finds incidents and load failures in the log of one server process. Pure.
+//! Finds incidents and load failures in the log of one server process. Does no I/O.
 //!
 //! `INFO` does not report why a sync or a start failed. The patterns are substrings that Redis 7 and 8 and Valkey share, so they
 //! also match Valkey's JSON and logfmt output. An unknown message yields no [`Fault`], which leaves the data files untouched.

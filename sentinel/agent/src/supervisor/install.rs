@@ -1,16 +1,16 @@
-//! How this program gets into containers of other images: as a copy in a volume.
+//! Copies the agent's binary into a volume, from which the server's container runs it without a custom image.
 
 use std::path::Path;
 use std::{env, fs, io};
 
-/// The name under which the program is left.
+/// The file name of the copy.
 const PROGRAM: &str = "duke-agent";
 
-/// Leaves a copy of this program in `folder`. One that is there already is replaced, whole or not at all.
+/// Copies this program into `folder`, and atomically replaces an existing copy.
 ///
 /// # Errors
 ///
-/// When it cannot be written there.
+/// The copy cannot be written.
 pub fn install(folder: &Path) -> io::Result<()> {
     let (copy, program) = (folder.join("copy"), folder.join(PROGRAM));
     fs::copy(env::current_exe()?, &copy)?;

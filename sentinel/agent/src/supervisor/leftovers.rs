@@ -1,6 +1,6 @@
-//! What servers leave in their folder when they are killed while they save their data, or receive a copy.
+//! Removes the temporary files that a server leaves when it is killed during a snapshot, an AOF rewrite or a full sync.
 //!
-//! No server ever reads or removes such a file, and each may be as large as all the data: a few of them fill the volume.
+//! No server ever reads or removes such a file. Each can be as large as the data set, so a few of them fill the volume.
 
 use std::fs;
 use std::io;
@@ -8,11 +8,11 @@ use std::path::Path;
 
 use tracing::info;
 
-/// Removes them from a folder in which no server runs.
+/// Removes the temporary files from a directory in which no server runs.
 ///
 /// # Errors
 ///
-/// When the folder cannot be read, or a file not removed.
+/// The directory cannot be read, or a file cannot be removed.
 pub(super) fn remove(folder: &Path) -> io::Result<()> {
     for entry in fs::read_dir(folder)? {
         let entry = entry?;
@@ -24,7 +24,7 @@ pub(super) fn remove(folder: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Servers name these files by their process, and copies by the time, too.
+/// The names contain the process ID, and for a full sync also the time.
 fn is_leftover(name: &str) -> bool {
     let forms = [
         ("temp-", ".rdb"),

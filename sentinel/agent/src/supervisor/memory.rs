@@ -31,10 +31,10 @@ const LOADING_PERIOD: Duration = Duration::from_millis(20);
 /// How often a suspension checks whether the fork has ended.
 const SUSPENSION_STEP: Duration = Duration::from_millis(2);
 
-/// The environment that has jemalloc split a large free block for small allocations, unless the container has its own.
+/// The environment that makes jemalloc split a large free block for small allocations, unless the container sets its own.
 ///
-/// By default it takes new pages instead, and returns the block only within ten seconds. A server that drops its data for a
-/// full sync would then hold up to two copies. The jemalloc that Redis and Valkey bundle reads the first name.
+/// By default it takes new pages instead, and needs up to ten seconds to return the block. A server that drops its data for a full
+/// sync would then hold up to two copies. The jemalloc that Redis and Valkey bundle reads the first variable.
 pub(super) fn allocator_settings() -> impl Iterator<Item = (&'static str, &'static str)> {
     let names = ["JE_MALLOC_CONF", "MALLOC_CONF"].into_iter();
     let unset = names.filter(|it| env::var_os(it).is_none());
@@ -46,7 +46,7 @@ pub(super) fn allocator_settings() -> impl Iterator<Item = (&'static str, &'stat
 pub(crate) struct Reading {
     /// The limit in bytes, or 0.
     pub(crate) limit: u64,
-    /// The used mebibytes. A change of them is a reason to look at the server.
+    /// The used mebibytes. A change wakes the tasks that poll the server.
     used: u64,
     pub(crate) is_near: bool,
     /// Known only near the limit.
@@ -55,11 +55,11 @@ pub(crate) struct Reading {
     pub(crate) paused_until: Option<Instant>,
     /// While the replica is to apply no writes, the bytes that it can use to apply them later.
     pub(crate) lag_room: Option<u64>,
-    /// Whether the limit is all but reached without a fork.
+    /// Whether memory is almost at the limit without a fork.
     pub(crate) is_exhausted: bool,
 }
 
-/// What the server reports of work that takes memory for a time, and how it may be slowed.
+/// The server's reported activities that need temporary memory, and the permitted ways to slow it down.
 #[derive(Clone, Copy, Debug, Default)]
 #[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 pub(crate) struct Activity {
@@ -151,7 +151,7 @@ impl Memory {
         self.cgroup.as_ref().and_then(Cgroup::usage).is_some()
     }
 
-    /// Waits until a server that was `started` then has loaded its files. A replica reports its role before that.
+    /// Waits until the server that was `started` at that time has loaded its files. A replica reports its role earlier.
     pub(super) async fn wait_until_loaded(&self, started: Instant) {
         let is_loaded = || {
             let activity = self.activity();

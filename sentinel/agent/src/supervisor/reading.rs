@@ -1,17 +1,17 @@
-//! Which of the files in its folder a server is to read: its log of all writes, or its snapshot.
+//! Selects whether a starting server loads its AOF or its RDB file, by which has the newer data.
 //!
-//! A server reads the one that `appendonly` says, and nothing else, however old that is: a log that was switched off last
-//! year, or none at all, beside the snapshot of a minute ago. What it has read it then writes over the other one. So it is
-//! told by what is there, and the operator brings the running server to what the spec wants.
+//! A server loads only the file that `appendonly` selects, however old that is: an AOF that was disabled a year ago, or none at
+//! all, instead of a snapshot from a minute ago. It then overwrites the other file with what it loaded. The agent therefore sets
+//! `appendonly` from the files that exist, and the operator later applies the spec's value to the running server.
 //!
-//! | there is | it reads |
+//! | Files | The server loads |
 //! |---|---|
-//! | only a snapshot | that |
-//! | only a log that is kept, or was until an hour ago at most: a snapshot is written within minutes | that |
-//! | a log with writes of after the second in which the snapshot was begun | the log |
-//! | an older log that the last server kept, unless that was writing it anew after it had been given a copy | the log |
-//! | any other log beside a snapshot | the snapshot |
-//! | nothing, or a log of long ago alone | what its configuration says |
+//! | Only an RDB file | The RDB file |
+//! | Only an AOF that is in use, or was within the last hour (a snapshot follows within minutes) | The AOF |
+//! | An AOF with writes after the second in which the snapshot began | The AOF |
+//! | An older AOF that the last server used, unless it was being rewritten after a full sync | The AOF |
+//! | Any other AOF and an RDB file | The RDB file |
+//! | None, or only an old AOF | What its configuration selects |
 
 use std::io;
 use std::path::Path;
@@ -24,7 +24,8 @@ use crate::lineage::Lineage;
 use crate::lineage::log::{LIST, LOG, UNFINISHED, last_logged, written};
 use crate::lineage::snapshot::{SNAPSHOT, begun};
 
-/// For how many seconds a log that was switched off may be all that there is. Later somebody does without both.
+/// How many seconds after its last write a disabled AOF is still loaded if it is the only file. Later, persistence counts as
+/// deliberately off.
 const RECENT: u64 = 3600;
 
 impl Supervisor {
@@ -49,15 +50,15 @@ impl Supervisor {
     }
 }
 
-/// The value of `appendonly` with which a server reads what is newest; nothing if its own will do, or nobody knows.
+/// The `appendonly` value with which a server loads the newest data, or `None` if its configuration should decide.
 ///
 /// # Errors
 ///
-/// When something is there that cannot be looked at: the server will say so itself.
+/// A file exists but cannot be inspected. The server will report that itself.
 pub(super) fn appendonly(folder: &Path, now: SystemTime) -> io::Result<Option<&'static str>> {
     let snapshot = written(&folder.join(SNAPSHOT))?.map(seconds);
     let kept = Lineage::read(folder).map(|noted| noted.keeps_log);
-    // Without `aof-use-rdb-preamble`, the log of an emptied server has nothing but its manifest.
+    // Without `aof-use-rdb-preamble`, the AOF of an empty server consists only of its manifest.
     let empty = written(&folder.join(LOG).join(LIST))?.filter(|_| kept == Some(true));
     let log = last_logged(folder)?.or(empty).map(seconds);
     let (Some(snapshot), Some(log)) = (snapshot, log) else {

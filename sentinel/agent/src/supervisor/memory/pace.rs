@@ -1,7 +1,7 @@
-//! Decides for how long writes wait while a fork or a full sync uses up the free memory. Pure.
+//! Computes how long writes wait while a fork or a full sync uses up the free memory. Does no I/O.
 //!
-//! The free memory is handed out at the rate at which it lasts until the work is expected to end. Whenever the container uses
-//! more than was handed out, writes wait until that has caught up.
+//! The free memory is a budget that is released at a steady rate, so that it lasts until the work is expected to end. Whenever the
+//! container uses more than has been released, writes wait until the budget has caught up.
 
 #![expect(
     clippy::cast_precision_loss,
@@ -14,9 +14,9 @@ use std::time::Duration;
 mod tests;
 
 const MIB: f64 = 1_048_576.0;
-/// A container that uses less of its limit is never delayed.
+/// Writes are never delayed below this share of the limit.
 const UNPACED_SHARE: f64 = 0.75;
-/// The share of the free memory that is handed out at once.
+/// The share of the free memory that is released at once.
 const FIRST_SHARE: f64 = 0.2;
 /// The share of the rest that a replica gets when it begins to lag, for its growing input buffer.
 const LAG_SHARE: f64 = 0.15;
@@ -24,9 +24,9 @@ const LAG_SHARE: f64 = 0.15;
 const ASSUMED_SPEED: f64 = 160.0 * MIB;
 /// The seconds that such work is assumed to take beyond that. A fork first reports its progress after a second.
 const ASSUMED_START: f64 = 1.5;
-/// What the writes between two delays can use, in bytes. So much is kept free below the point at which work is stopped.
+/// The bytes that the writes between two delays can use. This much is kept free below the point at which the work is stopped.
 const STEP_MAX: f64 = 6.0 * MIB;
-/// For how many seconds a report of progress counts.
+/// How many seconds a progress report stays valid.
 const REPORT_LIFE: f64 = 3.0;
 /// For work that reports progress. A fork on a slow disk or with little CPU therefore still ends.
 const ADVANCING: Caution = Caution {
@@ -38,7 +38,7 @@ const SILENT: Caution = Caution {
     overrun: 0.5,
     rate_min: 2.0 * MIB,
 };
-/// The longest first delay, in seconds. The guard notices a fork late, and the writes until then are not made up for.
+/// The longest first delay, in seconds. The guard notices a fork late, and does not compensate for the writes until then.
 const DELAY_FIRST: f64 = 0.04;
 /// A delay beyond this many seconds is no longer than recent bursts of writes have needed on average.
 const DELAY_SHORT: f64 = 0.08;
@@ -46,7 +46,7 @@ const DELAY_SHORT: f64 = 0.08;
 const BURST_WEIGHT: f64 = 0.25;
 /// The longest delay, in seconds. Two in a row stay below the shortest default timeout of a client library, redis-rb's second.
 const DELAY_MAX: f64 = 0.4;
-/// The same once the writes between two such delays have used up the memory of a fork.
+/// The longest delay after an earlier fork has run out of memory despite those delays.
 const DELAY_MAX_AFTER_STOP: f64 = 0.75;
 
 /// How far the expected end of work is trusted.
@@ -70,9 +70,9 @@ pub(super) struct Sample {
 /// The pace of writes during one piece of work. Sizes are in bytes, and times in seconds.
 #[derive(Debug)]
 pub(super) struct Pace {
-    /// The use at which all free memory is handed out.
+    /// The usage at which the whole budget is released.
     ceiling: f64,
-    /// The use that is allowed now.
+    /// The usage that is allowed now.
     line: f64,
     began: f64,
     sampled: f64,
@@ -84,7 +84,7 @@ pub(super) struct Pace {
     /// When the progress last grew.
     advanced: Option<f64>,
     delayed_until: Option<f64>,
-    /// The average delay that would have made up for recent bursts.
+    /// The average delay that would have compensated for recent bursts.
     average: Option<f64>,
     delay_max: f64,
 }
@@ -153,13 +153,13 @@ impl Pace {
             average.clamp(DELAY_SHORT, self.delay_max)
         });
         let delay = needed.min(longest);
-        // What this delay does not make up for is taken from the free memory, and lowers the rate.
+        // The excess that this delay does not cover is taken from the budget, and lowers the rate.
         self.line = used - rate * delay;
         self.delayed_until = Some(now + delay);
         Some(Duration::from_secs_f64(delay))
     }
 
-    /// Hands out more memory at once, for a replica that lags instead of taking the delay that was just returned.
+    /// Releases more of the budget at once, for a replica that lags instead of taking the delay that was just returned.
     pub(super) fn advance(&mut self) {
         self.line += (self.ceiling - self.line).max(0.0) * LAG_SHARE;
         (self.delayed_until, self.average) = (None, None);

@@ -1,4 +1,7 @@
-//! Decides what to give up as memory nears the limit: the pace of writes, stalled clients, a fork, and last the server. Pure.
+//! Decides how the memory guard reacts as the container nears its limit. Does no I/O.
+//!
+//! The measures escalate: delay writes, disconnect stalled clients, stop a fork, and finally kill the server before the kernel
+//! kills the whole container.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -22,7 +25,7 @@ const FORK_MARGIN_MIN: u64 = 16 * MIB;
 /// If memory grows by more than this during a delay, the pause does not hold the writes. A full sync allows four times as
 /// much, because a suspension would hold it up.
 const LEAK_MAX: u64 = 2 * MIB;
-/// A suspension ends when the server's last answer is this old, so that its clients and the Dukes get theirs in time.
+/// A suspension ends when the server's last reply is this old, so that its clients and the Dukes get their replies in time.
 const SILENCE_MAX: Duration = Duration::from_millis(300);
 /// A replica holds its lag four times while it applies it: as input, as new data, and twice as its AOF buffer grows.
 const LAG_COPIES: u64 = 4;
@@ -32,7 +35,7 @@ const OUTGROWN_MAX: u64 = 12 * MIB;
 pub(crate) const LAG_PAUSE: Duration = Duration::from_millis(200);
 /// For how long a replica counts as catching up after its lag has ended early.
 const CATCH_UP: Duration = Duration::from_secs(1);
-/// For how long the master's writes wait after a replica's fork was postponed, so that the replica gains on them.
+/// How long the master's writes wait after a replica's fork was postponed, so that the replica can catch up.
 const HOLD: Duration = Duration::from_millis(100);
 /// Two replicas in a full sync can fill this much.
 const SOCKETS_MIN: u64 = 8 * MIB;
@@ -48,7 +51,7 @@ pub(super) enum Action {
 /// What a replica does with its master's writes during a fork.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum State {
-    /// It may have many waiting, which no pause slows.
+    /// It may have many unapplied writes, which pausing the master does not slow.
     CatchingUp,
     /// Like a master, it applies them as they arrive.
     Current,
@@ -244,7 +247,7 @@ impl Policy {
         Some(action)
     }
 
-    /// Follows [`Self::decide`]. `answered` is when the server last answered the agent.
+    /// Decides how to slow the server, after [`Self::decide`]. `answered` is when the server last answered the agent.
     pub(super) fn brake(
         &mut self,
         now: Duration,
@@ -336,7 +339,7 @@ impl Policy {
         Some((pacing.delayed_until, pacing.leaked(now, usage) > most))
     }
 
-    /// The time until the next sample: too short to use up the free memory, or what pacing has handed out of it.
+    /// The time until the next sample: too short for the server to use up the free memory, or the part that pacing allows.
     pub(super) fn pause(&self, usage: Usage, lag: u64) -> Duration {
         let used = self
             .fork

@@ -18,7 +18,7 @@ use crate::lineage::log::{LIST, LOG, last_written};
 pub(super) const PART_FOLDER: &str = "replay-part";
 /// The file to which the server saves that.
 pub(super) const SAVED_BASE: &str = "temp-0.rdb";
-/// Like the snapshot, it has a name that the agent removes before each start.
+/// The temporary file for the remaining commands. As with the snapshot, the agent removes this name before each start.
 const SAVED_REST: &str = "temp-rewriteaof-0.aof";
 /// Marks the name of a file with the rest of the commands.
 const REST: &str = ".after-";
@@ -150,7 +150,7 @@ impl Aof {
 }
 
 impl Part {
-    /// Replaces the beginning with the snapshot that the server has saved. The rename of the manifest decides.
+    /// Replaces the beginning with the snapshot that the server has saved. Renaming the manifest is the commit point.
     pub(super) fn commit(self) -> io::Result<()> {
         let Self { aof, file, cut } = self;
         remove_part(&aof.folder)?;

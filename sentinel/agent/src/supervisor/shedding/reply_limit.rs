@@ -1,4 +1,4 @@
-//! Lowers and restores the output buffer limits of applications. Pure.
+//! Computes the lowered output buffer limits of applications under memory pressure, and remembers the ones to restore.
 //!
 //! The server closes a client that exceeds its limit before it writes the reply to the socket.
 

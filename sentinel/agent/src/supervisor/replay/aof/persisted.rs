@@ -17,7 +17,7 @@ use super::{Aof, SAVED_REST, read_command};
 const DISTANT_DEADLINE: &str = "32503680000000";
 
 impl Aof {
-    /// Rewrites the files that have an `HPERSIST` without that command before it. Each is replaced at once, or not at all.
+    /// Rewrites each file that has an `HPERSIST` without that command before it. Every file is replaced atomically.
     pub(in crate::supervisor::replay) fn keep_persisted_fields(&self) -> io::Result<()> {
         let temporary = self.folder.join(SAVED_REST);
         for entry in &self.increments {
