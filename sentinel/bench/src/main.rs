@@ -1,7 +1,7 @@
-//! Duke and a stock sentinel side by side, on this machine, in one run: what each takes for the same.
+//! Benchmarks Duke and Redis Sentinel on this machine, in the same run and with the same scenarios.
 //!
-//! Every table is Markdown, ready for `docs/measurements.md`. Nothing here judges unless it is given a bound; a number that is
-//! worse than stock's is printed like any other.
+//! Every table is Markdown, ready for `docs/measurements.md`. A benchmark fails on a slow result only if it is given a bound. A
+//! result that is worse than Redis Sentinel's is printed like any other.
 
 mod failover;
 mod program;
@@ -157,7 +157,7 @@ pub(crate) struct Scale {
 
 /// Prints a line.
 pub(crate) fn say(line: &str) {
-    // Nobody listens any more: there is nobody to tell.
+    // A closed standard output cannot be reported anywhere.
     drop(writeln!(io::stdout().lock(), "{line}"));
 }
 

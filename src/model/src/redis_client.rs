@@ -1,9 +1,8 @@
-//! The operator's client to data nodes and Dukes.
+//! The operator's client for data servers and Dukes.
 //!
-//! Everything here is I/O with a bound: a connection that cannot be opened and a question that is
-//! not answered in time are values ([`Error`]), never a hang. Decisions are made elsewhere, from
-//! what [`node`] and [`duke`] report. No secret leaves this module: [`Credentials`] does not print
-//! its password, and errors carry the server's words only.
+//! Every connection attempt and query has a timeout, and a failure is returned as an [`Error`], so an unresponsive server cannot
+//! block a reconcile. The planner makes its decisions from what [`node`] and [`duke`] report. No secret leaves this module:
+//! [`Credentials`] does not print its passwords, and errors quote only the server or the I/O error.
 
 use std::{
     collections::BTreeSet,
@@ -41,30 +40,30 @@ pub use duke_resp::info;
 pub use pool::Pool;
 pub use tls::Tls;
 
-/// Who the operator is at a data node or a Duke.
+/// The operator's login at a data server or a Duke.
 #[derive(Clone, Default, Eq, PartialEq)]
 pub struct Credentials {
     /// The ACL user.
     pub user: String,
     /// Its password, never printed.
     pub password: String,
-    /// Another one that may still be the right one, while passwords are changed.
+    /// The previous password, which a server may still expect during a rotation.
     pub former: Option<String>,
-    /// The agents' passwords, by which tickets for their pages are made; never printed.
+    /// The agents' passwords, from which tickets for their HTTP endpoints are derived. Never printed.
     pub of_agents: Vec<String>,
-    /// How servers that speak TLS are reached, if any does.
+    /// The TLS configuration, if any server uses TLS.
     pub tls: Option<Tls>,
 }
 
 impl Credentials {
-    /// How a server is reached that speaks TLS; nothing for others.
+    /// The TLS configuration for this server, or `None` if it uses plaintext.
     #[must_use]
     pub fn tls_of(&self, server: SocketAddr) -> Option<&Tls> {
         let tls = self.tls.as_ref();
         tls.filter(|tls| tls.is_spoken_by(server))
     }
 
-    /// The same for some servers only: what becomes of others changes nothing about it.
+    /// These credentials restricted to some servers, so that changes to other servers do not affect the result.
     #[must_use]
     pub fn only_for(&self, servers: &BTreeSet<SocketAddr>) -> Self {
         let addresses = servers.iter().map(SocketAddr::ip).collect();
@@ -82,10 +81,10 @@ impl fmt::Debug for Credentials {
     }
 }
 
-/// Why a question to a server has no answer.
+/// Why a request to a server failed.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum Error {
-    /// The server answered with an error; its own words.
+    /// The server replied with an error.
     #[error("{address} replied: {message}")]
     Answered {
         /// The server.
@@ -93,7 +92,7 @@ pub enum Error {
         /// Its error text, code first.
         message: String,
     },
-    /// The server is not what was decided on any more, so it was left alone.
+    /// The server's state differs from what the decision was based on, so it was not changed.
     #[error("the operator did not change {address}: {message}")]
     Changed {
         /// The server.
@@ -101,23 +100,23 @@ pub enum Error {
         /// What is different.
         message: String,
     },
-    /// The answer has a shape that the protocol does not have.
+    /// The reply is malformed.
     #[error("{address} sent a malformed reply: {message}")]
     Garbled {
         /// The server.
         address: SocketAddr,
-        /// What is wrong with it.
+        /// The parse error.
         message: String,
     },
-    /// No connection, or it broke before the answer.
+    /// The connection failed, or broke before the reply.
     #[error("{address} is unreachable: {message}")]
     Unreachable {
         /// The server.
         address: SocketAddr,
-        /// The operating system's words.
+        /// The I/O error.
         message: String,
     },
-    /// Nothing came within the time allowed.
+    /// No reply arrived before the timeout.
     #[error("{address} did not respond within {} ms", .limit.as_millis())]
     Silent {
         /// The server.
@@ -159,7 +158,7 @@ impl Error {
             .is_some_and(|words| words.starts_with("ERR max number of clients"))
     }
 
-    /// Sorts a client library's error into one of ours.
+    /// Classifies an error of the `redis` crate.
     fn from_redis(address: SocketAddr, limit: Duration, error: &RedisError) -> Self {
         let message = error.to_string();
         if error.is_timeout() {
@@ -178,9 +177,9 @@ impl Error {
     }
 }
 
-/// One authenticated connection to a server; it ends with its last copy.
+/// One authenticated connection to a server. It closes when its last clone is dropped.
 ///
-/// Each order takes one of its own. Questions take theirs from a [`Pool`].
+/// Each command that changes a server opens its own. Queries take theirs from a [`Pool`].
 #[derive(Clone)]
 pub struct Connection {
     /// Whether `CLIENT NO-EVICT` was sent.
@@ -222,13 +221,14 @@ impl fmt::Debug for Connection {
 }
 
 impl Connection {
-    /// Connects and authenticates; `limit` bounds both together, and then each question.
+    /// Connects and authenticates. `limit` is the timeout for both together, and then for each request.
     ///
-    /// Logs in by a question of its own: the library would tell every refusal, also that of a server
-    /// which is full, as a wrong password.
+    /// It sends `AUTH` itself, because the library would report every refusal as a wrong password, even that of a server at
+    /// `maxclients`.
     ///
     /// # Errors
-    /// Whatever keeps the server from accepting us.
+    ///
+    /// The server is unreachable, times out or refuses the login.
     pub async fn open(
         address: SocketAddr,
         credentials: &Credentials,
@@ -284,7 +284,7 @@ impl Connection {
         let entered = self.ask::<()>(&login(&credentials.password)).await;
         let refusal = entered.as_ref().err().and_then(Error::answer);
         match &credentials.former {
-            // It may have been started with files of another time.
+            // The server may have started before the password was changed.
             Some(former) if refusal.is_some_and(|words| words.starts_with("WRONGPASS")) => {
                 self.ask(&login(former)).await
             }
@@ -312,11 +312,11 @@ impl Connection {
         self.address
     }
 
-    /// Asks one question and reads its answer as `T`. Questions that are asked at the same time travel together,
-    /// unless the connection is from a [`Pool`].
+    /// Sends one command and parses its reply as `T`. Concurrent commands are pipelined, unless the connection is from a [`Pool`].
     ///
     /// # Errors
-    /// The server's error answer, silence, a broken connection, or an answer that is no `T`.
+    ///
+    /// An error reply, a timeout, a broken connection, or a reply that is not a `T`.
     pub async fn ask<T: FromRedisValue>(&self, command: &Cmd) -> Result<T, Error> {
         self.ask_all(&[command]).await?.parse()
     }
@@ -346,7 +346,7 @@ impl Connection {
     }
 }
 
-/// Opens a connection in the way in which the server speaks, without a login.
+/// Opens a connection, with TLS if the server uses it, and without logging in.
 async fn connect(
     address: SocketAddr,
     credentials: &Credentials,
@@ -362,13 +362,13 @@ async fn connect(
     let stream = secure(address, tls).await?;
     let opened = MultiplexedConnection::new_with_config(&login, stream, config.clone()).await;
     Ok(opened.map(|(connection, driver)| {
-        // It ends with the connection.
+        // The task ends with the connection.
         tokio::spawn(driver);
         connection
     }))
 }
 
-/// A connection by TLS, before the first question.
+/// Opens a TLS stream to the server.
 async fn secure(address: SocketAddr, tls: &Tls) -> Result<TlsStream<TcpStream>, Error> {
     tls.connect(address)
         .await
@@ -378,7 +378,7 @@ async fn secure(address: SocketAddr, tls: &Tls) -> Result<TlsStream<TcpStream>, 
         })
 }
 
-/// A client for one address; nothing is sent before it is asked to connect.
+/// Creates a client for one address, without connecting.
 fn client(address: SocketAddr, login: RedisConnectionInfo) -> Result<Client, Error> {
     let garbled = |error: &RedisError| Error::Garbled {
         address,

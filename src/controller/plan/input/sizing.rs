@@ -1,4 +1,4 @@
-//! What the spec asks of the servers' memory.
+//! Extracts the spec's memory and storage settings, and derives `maxmemory` from a container's limit.
 
 use crate::{
     api::{
@@ -181,7 +181,7 @@ fn sets(data: &Data, name: &str) -> bool {
     sets_class(data, name, is_replica_class)
 }
 
-/// The same, where a line of [`BUFFERS`] counts only if it names a matching class.
+/// Whether the spec sets a directive, where a line of [`BUFFERS`] counts only if it names a matching class.
 fn sets_class(data: &Data, name: &str, is_class: fn(&str) -> bool) -> bool {
     let command = data.container.command.iter();
     let mut words = command.flat_map(|part| part.split_whitespace());

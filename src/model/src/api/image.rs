@@ -1,4 +1,4 @@
-//! Which images run when a Pipeline does not say so: the one place that names them.
+//! The default images, and the checks of a server image's release. No other module names a default image.
 //!
 //! To move to a newer version, follow the release steps in `CONTRIBUTING.md`.
 
@@ -13,7 +13,7 @@ pub const SHARDED: &str = "docker.io/valkey/valkey:9.1.5";
 pub const FORMER_REDIS: &str = "docker.io/library/redis:7.0";
 /// The user of the official server images.
 pub(crate) const SERVER_USER: i64 = 999;
-/// The metrics exporter beside a data server. From v1.87.0 on, it sends `COMMANDLOG`, which its ACL user may not run.
+/// The metrics exporter sidecar. From v1.87.0 on, it sends `COMMANDLOG`, which its ACL user may not run.
 pub const EXPORTER: &str = "docker.io/oliver006/redis_exporter:v1.86.0";
 /// The image that holds `/pipeline-operator`, `/duke` and `/duke-agent`. A release is compiled with the name under which
 /// its image is published.
@@ -21,15 +21,14 @@ pub const OPERATOR: &str = match option_env!("PIPELINE_RELEASE_IMAGE") {
     Some(image) => image,
     None => "docker.io/pipelineoperator/pipelineoperator:0.1.0",
 };
-/// The Dukes and the agents beside data servers; the operator's environment variable [`DUKE_VARIABLE`] overrides it.
+/// The image of Dukes and agents. The operator's environment variable [`DUKE_VARIABLE`] overrides it.
 pub const DUKE: &str = OPERATOR;
 /// Names the image of Dukes and agents to use instead of [`DUKE`], for mirrors and own builds.
 pub const DUKE_VARIABLE: &str = "DUKE_IMAGE";
 
-/// The program that an image's data server is started with.
+/// The program that starts an image's data server.
 ///
-/// Judged by the last path component of the image's name, so that a registry or an organisation
-/// called `valkey` says nothing about what is in the image.
+/// Only the last path component of the image's name counts, so a registry or organisation called `valkey` has no effect.
 #[must_use]
 pub fn server_program(image: &str) -> &'static str {
     let last = image.rsplit('/').next().unwrap_or(image);
@@ -96,9 +95,8 @@ pub(crate) fn is_too_old_for_shard(image: &str) -> bool {
         })
 }
 
-/// What is wrong with a server image, with the remedy: it is out of support, its tag can resolve to different release
-/// series, it can hang clients, it lacks a patch release, or its series is untested. `server_version` is what the running
-/// server reports.
+/// A warning about a server image, with the remedy: it is out of support, its tag can resolve to different release series, it can
+/// hang clients, it lacks a patch release, or its series is untested. `server_version` is what the running server reports.
 #[must_use]
 pub fn support_warning(image: &str, server_version: Option<&str>) -> Option<String> {
     let tag = tag(image).unwrap_or("latest");

@@ -122,7 +122,7 @@ impl View {
         let Position { history, offset } = &mut start.position;
         match self.timeline.resume_offset(history, start.parent.as_ref()) {
             _ if !is_allowed => None,
-            // The server is behind the archive, or it would only wait for the archiver in vain.
+            // The server is behind the archive, or is stopping and has nothing left to send.
             Some(resume) if resume > *offset || (resume == *offset && candidate.is_stopping()) => {
                 None
             }

@@ -1,5 +1,4 @@
-//! Values of directives: when two texts mean the same, which sizes no server can read, and what a
-//! server has by default.
+//! Interprets the values of Redis directives: compares them by meaning, detects sizes in Kubernetes' units, and lists the defaults.
 
 use std::collections::BTreeMap;
 
@@ -40,16 +39,15 @@ const UNITS: [(&str, u64); 3] = [("gb", 1 << 30), ("mb", 1 << 20), ("kb", 1 << 1
 /// Directives whose lines add up instead of replacing each other.
 pub const CUMULATIVE: [&str; 2] = ["client-output-buffer-limit", "save"];
 
-/// What we set for every server and a custom line may set otherwise.
+/// The operator's settings for every server, which a custom directive can override.
 ///
-/// Replicas are fed without a detour over the disk and at once, and a cut link shows within
-/// seconds on either side.
+/// Full syncs are diskless and start at once, and both sides detect a broken replication link within seconds.
 pub const OURS: &[(&str, &str)] = &[
     // A master that runs a long script answers BUSY before the Dukes would replace it.
     ("busy-reply-threshold", "2000"),
     // A crashed server would test all its memory, with its sockets open, before it exits.
     ("crash-memcheck-enabled", "no"),
-    // A master that drops its backlog gives up the name of its history, by which replicas that were away are compared with it.
+    // A master that drops its backlog changes its replication ID, and can then no longer be compared with disconnected replicas.
     ("repl-backlog-ttl", "0"),
     ("repl-diskless-sync", "yes"),
     ("repl-diskless-sync-delay", "0"),
@@ -57,7 +55,7 @@ pub const OURS: &[(&str, &str)] = &[
     // A replica with a full disk would exit at the next write, and lose its copy.
     ("replica-ignore-disk-write-errors", "yes"),
     ("save", "900 1 300 10"),
-    // The agent has waited for replicas when a server is told to stop; what is left of its time is for saving.
+    // The agent has already waited for the replicas when it stops a server, so the remaining time is for saving.
     ("shutdown-timeout", "1"),
     ("tcp-keepalive", "60"),
 ];
@@ -65,9 +63,9 @@ pub const OURS: &[(&str, &str)] = &[
 /// The save points of a server with an AOF. It never reaches them, but saves at shutdown, which allows a partial resync.
 pub const SAVE_AT_SHUTDOWN: &str = "315360000 1";
 
-/// Values that a running server goes back to when a custom line is taken away.
+/// The values to which a running server is reset when a custom directive is removed.
 ///
-/// Only directives with one default in all servers we know; our own settings stand for theirs.
+/// Only directives with the same default in all supported servers are listed. The operator's own settings take precedence.
 const DEFAULTS: &[(&str, &str)] = &[
     ("activedefrag", "no"),
     ("active-expire-effort", "1"),
@@ -112,8 +110,8 @@ const DEFAULTS: &[(&str, &str)] = &[
     ("tracking-table-max-keys", "1000000"),
 ];
 
-/// The value a running server had before a custom line gave it another; `None` when that depends on
-/// the server, so that only a restart brings it back.
+/// The value to restore when a custom directive is removed. `None` if that depends on the server, so that only a restart restores
+/// it.
 #[must_use]
 pub fn default_value(directive: &str) -> Option<&'static str> {
     OURS.iter()
@@ -122,7 +120,7 @@ pub fn default_value(directive: &str) -> Option<&'static str> {
         .map(|(_, value)| *value)
 }
 
-/// Whether a server's value is one that its agent has set for a time. The agent marks a size with one byte beyond a whole mebibyte.
+/// Whether the agent has set this value temporarily. It marks such a size with one byte above a whole mebibyte.
 #[must_use]
 pub fn is_from_agent(directive: &str, present: &str) -> bool {
     let names = [
@@ -136,10 +134,10 @@ pub fn is_from_agent(directive: &str, present: &str) -> bool {
 /// The buffer limits that an agent sets while it sheds clients. It restores the previous ones itself.
 const SHEDDING_LIMITS: [&str; 3] = ["65536", "0", "26381"];
 
-/// Whether a server that answers `present` to `CONFIG GET` has what `wanted` asks for.
+/// Whether the `present` value from `CONFIG GET` satisfies the `wanted` one.
 ///
-/// Servers answer in their own spelling: bytes for `50mb`, flags in their own order, all classes of
-/// buffer limits when one was set.
+/// Servers normalise values: they report `50mb` in bytes, reorder flags, and list all classes of buffer limits even if only one was
+/// set.
 #[must_use]
 pub fn is_same(directive: &str, wanted: &str, present: &str) -> bool {
     match directive {
@@ -168,7 +166,7 @@ fn bytes(word: &str) -> Option<String> {
     Some(size(word)?.to_string())
 }
 
-/// The same as a number.
+/// The bytes of a size in the servers' notation, such as `1kb` (1024) or `1k` (1000).
 #[must_use]
 pub fn size(word: &str) -> Option<u64> {
     let end = word
@@ -226,8 +224,7 @@ fn flags(text: &str) -> Vec<char> {
     flags
 }
 
-/// Buffer limits of all classes: those that a value names, and the usual ones of the others. So a class is taken back whose
-/// line is taken away.
+/// The buffer limits of all classes: those in `value`, and the defaults for the others. This resets a class whose line was removed.
 #[must_use]
 pub fn all_classes(value: &str) -> String {
     let mut all = classes(default_value("client-output-buffer-limit").unwrap_or_default());
