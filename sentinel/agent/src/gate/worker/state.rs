@@ -26,7 +26,7 @@ const STALL: Duration = Duration::from_millis(100);
 const LOGGED_STALL: Duration = Duration::from_secs(1);
 /// How long the replicas get to confirm the last replies of a server that is dead or replaced.
 const LAST_CONFIRMATION: Duration = Duration::from_millis(50);
-/// The same for a demoted server, whose connections the Dukes have closed.
+/// The confirmation time for a demoted server, whose connections the Dukes have closed.
 const DEMOTION: Duration = Duration::from_secs(1);
 /// How often an idle gate samples its server.
 const IDLE_PERIOD: Duration = Duration::from_secs(1);
@@ -84,7 +84,7 @@ pub(super) struct State {
     sampled: Ticket,
     /// When the first reply with the `next` ticket was read.
     unasked_since: Option<Instant>,
-    /// The same for tickets whose request has no answer yet.
+    /// When the first reply was read whose `INFO` request has no answer yet.
     unanswered_since: Option<Instant>,
     /// When the request that is in flight was sent, or else the last one.
     asked: Instant,
