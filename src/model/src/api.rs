@@ -1,10 +1,9 @@
-//! The Pipeline API: what a user may write, what the operator answers, and every name and label
-//! that others rely on.
+//! The Pipeline API: the spec that users write, the status that the operator reports, and the names and labels that others rely on.
 //!
-//! Pure data. The CRDs are generated from [`Pipeline`] and [`ShardedPipeline`], with parts from [`spec`] and [`status`]; [`rule`]
-//! holds what the API server checks before the operator ever sees an object, [`directive`] what may stand in a custom
-//! configuration. [`names`] is the only place that spells the names of a Pipeline's objects,
-//! [`image`] the only one that names an image.
+//! This module does no I/O. The CRDs are generated from [`Pipeline`] and [`ShardedPipeline`], with parts from [`spec`] and
+//! [`status`]. [`rule`] holds the validation that the API server runs before the operator sees an object, and [`directive`]
+//! decides which directives a custom configuration may contain. Object names are defined only in [`names`], and default
+//! images only in [`image`].
 
 pub mod access;
 pub mod cert_manager;
@@ -87,26 +86,26 @@ pub use status::{
 pub const GROUP: &str = "kubernetes.lol";
 /// The API version.
 pub const VERSION: &str = "v1";
-/// The name of the group that the Dukes watch, as Sentinel clients ask for it.
+/// The master name under which the Dukes monitor the group and Sentinel clients look it up.
 pub const MASTER_NAME: &str = "mymaster";
-/// The manager of fields in server-side apply, and of EndpointSlices.
+/// The operator's field manager name for server-side apply, and its `managed-by` value on EndpointSlices.
 pub const FIELD_MANAGER: &str = "pipeline-operator";
 
 /// The port of the data servers.
 pub const REDIS_PORT: u16 = 6379;
-/// The port on which data servers speak TLS. It is another one, so that clients can be moved from one
-/// to the other; a server is known by [`REDIS_PORT`], whether or not it still listens there.
+/// The TLS port of the data servers. It differs from the plaintext port so that clients can migrate gradually. A server is
+/// always identified by [`REDIS_PORT`], even when it no longer listens there.
 pub const REDIS_TLS_PORT: u16 = 6380;
 /// The cluster bus port of a shard's servers, with and without TLS.
 pub const CLUSTER_BUS_PORT: u16 = 16379;
 
-/// The port on which Dukes speak Sentinel's protocol.
+/// The port on which Dukes serve the Sentinel protocol.
 pub const DUKE_PORT: u16 = 26379;
-/// The port on which a Duke listens only while it has memory of its group.
+/// A Duke's readiness port, on which it listens only while it has election state for its group.
 pub const DUKE_READY_PORT: u16 = 26380;
-/// The port on which the agent beside a data server answers the kubelet.
+/// The port on which a data pod's agent answers the kubelet's probes.
 pub const AGENT_PORT: u16 = duke_core::settings::AGENT_PORT;
-/// The port on which a Duke tells its metrics.
+/// The port on which a Duke serves its metrics.
 pub const DUKE_METRICS_PORT: u16 = 26382;
 /// The port of the metrics exporter.
 pub const METRICS_PORT: u16 = 9121;

@@ -1,8 +1,7 @@
-//! Who may log in at the data servers: as the user `default`, which ordinary clients are, and as users
-//! of applications.
+//! Models the ACL logins of a data server: the user `default`, which ordinary clients use, application users and system users.
 //!
-//! Servers know passwords by their SHA-256 hashes, and so does everything here. Even hashes are never
-//! printed: that of a short password can be guessed.
+//! Passwords are represented by their SHA-256 hashes, as in the servers' ACLs. `Debug` output omits even the hashes,
+//! because a short password can be recovered from its hash.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -11,21 +10,20 @@ use std::{
 
 use super::rights;
 
-/// The user that a client is when it names none.
+/// The user of clients that give no user name.
 pub const CLIENT_USER: &str = "default";
 
-/// Takes all passwords from a user, and the right to need none.
+/// The ACL rule that removes all of a user's passwords, and `nopass`.
 const RESET: &str = "resetpass";
 /// Lets a user log in without a password.
 const OPEN: &str = "nopass";
 
-/// Who may log in as [`CLIENT_USER`].
+/// The passwords that a user such as [`CLIENT_USER`] accepts.
 #[derive(Clone, Eq, PartialEq)]
 pub enum ClientAccess {
-    /// Everybody, without a password.
+    /// No password is required.
     Open,
-    /// Whoever knows a password with one of these hashes, which are 64 hexadecimal digits each. Nobody
-    /// when there is none.
+    /// The accepted passwords, as hashes of 64 hexadecimal digits each. An empty set rejects every login.
     Hashes(BTreeSet<String>),
 }
 
@@ -39,13 +37,13 @@ impl fmt::Debug for ClientAccess {
 }
 
 impl ClientAccess {
-    /// Nobody may log in.
+    /// Rejects every login.
     #[must_use]
     pub fn closed() -> Self {
         Self::Hashes(BTreeSet::new())
     }
 
-    /// The ACL rules that give a user exactly these passwords, whatever it had before.
+    /// The ACL rules that replace a user's passwords with exactly these.
     #[must_use]
     pub fn rules(&self) -> Vec<String> {
         let reset = RESET.to_owned();
@@ -58,7 +56,7 @@ impl ClientAccess {
         }
     }
 
-    /// Reads what [`Self::rules`] wrote, among other rules of the user.
+    /// Parses the output of [`Self::rules`], ignoring the user's other rules.
     #[must_use]
     pub fn from_rules(rules: &str) -> Self {
         let mut rules = rules.split_whitespace();
@@ -70,28 +68,29 @@ impl ClientAccess {
     }
 }
 
-/// What [`HeldUser`] is known by: a selector that allows no command, and so grants nothing. Its pattern
-/// ends in the revision of the user's rights.
+/// The start of the ACL selector that marks a [`HeldUser`]. The selector allows no command, so it grants nothing. Its key
+/// pattern ends in the revision of the user's permissions.
 const REVISION: &str = "(~pipeline.kubernetes.lol/";
 
-/// A user of an application as a server or an ACL file has it, without what it may do: servers spell
-/// rights in ways of their own, so these are told apart by their revision.
+/// An application user as found on a server or in an ACL file.
+///
+/// Servers normalise ACL rules in different ways, so permissions are compared by revision instead of by their text.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct HeldUser {
-    /// Who may log in as this user.
+    /// The user's passwords.
     pub access: ClientAccess,
-    /// Which rights it has.
+    /// The revision that identifies its permissions.
     pub revision: String,
 }
 
 impl HeldUser {
-    /// The rule that gives a user's rights a revision.
+    /// The ACL rule that records the revision of a user's permissions.
     #[must_use]
     pub fn revision_rule(revision: &str) -> String {
         format!("{REVISION}{revision})")
     }
 
-    /// Reads a user's rules; nothing if it has no revision, and so was not made for an application.
+    /// Parses a user's rules. Returns `None` if they have no revision, which means that this is not an application user.
     #[must_use]
     pub fn from_rules(rules: &str) -> Option<Self> {
         let mut words = rules.split_whitespace();
@@ -103,23 +102,23 @@ impl HeldUser {
     }
 }
 
-/// Everybody who may log in at a server.
+/// All ACL users of a server.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Logins {
-    /// As [`CLIENT_USER`].
+    /// The passwords of [`CLIENT_USER`].
     pub clients: ClientAccess,
     /// Whether that user may run `CONFIG GET`.
     pub reads_config: bool,
-    /// As one of the users of applications, by name. [`CLIENT_USER`] is among them while it is restricted.
+    /// The application users, by name. Includes [`CLIENT_USER`] while its permissions are restricted.
     pub users: BTreeMap<String, HeldUser>,
-    /// As one of all others, which are the group's own, by name.
+    /// The passwords of all other users, which are the group's system users, by name.
     pub own: BTreeMap<String, ClientAccess>,
 }
 
 impl Logins {
-    /// Reads lines of the form `user <name> <rules>`, as in an ACL file or in answers to `ACL LIST`.
+    /// Parses lines of the form `user <name> <rules>`, from an ACL file or an `ACL LIST` reply.
     ///
-    /// Nothing without [`CLIENT_USER`], which every server has.
+    /// Returns `None` if [`CLIENT_USER`] is missing, because every server has that user.
     #[must_use]
     pub fn from_lines(lines: &str) -> Option<Self> {
         let (mut clients, mut users, mut own) = (None, BTreeMap::new(), BTreeMap::new());

@@ -1,6 +1,6 @@
-//! cert-manager's `Certificate`, as far as the operator writes one.
+//! The subset of cert-manager's `Certificate` resource that the operator writes.
 //!
-//! Fields and meanings are those of <https://cert-manager.io/docs/reference/api-docs/>.
+//! The fields are documented at <https://cert-manager.io/docs/reference/api-docs/>.
 
 use kube::CustomResource;
 use serde::{Deserialize, Serialize};
@@ -36,10 +36,10 @@ pub struct CertificateSpec {
     pub private_key: PrivateKey,
 }
 
-/// How a certificate's key is made.
+/// How cert-manager generates a certificate's private key.
 #[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct PrivateKey {
-    /// `Always` for a new one each time.
+    /// `Always` generates a new key at each renewal.
     pub rotation_policy: String,
 }

@@ -1,5 +1,7 @@
-//! The table of conditions, for both kinds, and how they are set. The phase, metrics, `docs/conditions.md` and the compatibility
-//! test derive from it.
+//! The table of status conditions of Pipelines and sharded Pipelines, and the functions that merge them into a status.
+//!
+//! The phase, the metrics, `docs/conditions.md` and the compatibility test are all derived from this table, so they cannot
+//! disagree.
 
 #![expect(missing_docs, reason = "the remaining names explain themselves")]
 
@@ -27,12 +29,15 @@ pub struct Row {
     pub meaning: &'static str,
 }
 
-/// How a condition relates to a Pipeline's `Ready`, which needs the first three roles and quotes the unmet one of the lowest rank.
+/// How a condition affects a Pipeline's `Ready`.
+///
+/// `Ready` requires the conditions of the first three roles. Their number is a rank: `Ready` quotes the unmet condition
+/// with the lowest.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Role {
     /// False is a fault.
     Health(u8),
-    /// False is a planned change, unless the reason needs a user.
+    /// False is a planned change, unless the reason requires user action.
     Change(u8),
     /// False is expected during a planned change, and a fault otherwise.
     SideEffect(u8),
@@ -44,9 +49,9 @@ pub enum Role {
     Summary,
 }
 
-/// The kinds that have a condition. A `ShardedPipeline` has it exactly while there is a verdict.
+/// The resource kinds that have a condition. A `ShardedPipeline` has it exactly while there is a [`Verdict`] for it.
 ///
-/// A Pipeline has a rule for each mode: serving, following, hibernating, halted, and halted while following.
+/// A Pipeline has one rule for each mode, in this order: serving, following, hibernating, halted, and halted while following.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Kinds {
     Pipeline([Rule; 5]),
@@ -59,7 +64,7 @@ pub enum Kinds {
 pub enum Rule {
     /// It is present exactly if this reconcile has a verdict.
     Current,
-    /// Without a verdict, the former one stands.
+    /// Without a verdict, the previous value is kept.
     Latest,
     /// Without a verdict, a condition that is present becomes `Unknown`.
     Expires,
@@ -69,7 +74,7 @@ pub enum Rule {
 
 macro_rules! conditions {
     ($($name:ident $(as $text:literal)?: $role:expr, $kinds:expr, $meaning:literal;)*) => {
-        /// What a condition is about.
+        /// The type of a status condition.
         #[derive(Clone, Copy, Debug, Eq, PartialEq)]
         pub enum ConditionType {
             $($name,)*
@@ -145,13 +150,13 @@ impl ConditionType {
         Self::of_pipeline().find(|it| it.as_str() == condition.type_)
     }
 
-    /// Whether a stored condition only sums up the others.
+    /// Whether a stored condition is only a summary of the others.
     #[must_use]
     pub fn is_summary(condition: &Condition) -> bool {
         Self::of(condition).is_some_and(|it| it.row().role == Summary)
     }
 
-    /// Its rank, if `Ready` needs it.
+    /// The condition's rank, if `Ready` requires it.
     #[must_use]
     pub fn rank(self) -> Option<u8> {
         match self.row().role {
@@ -194,10 +199,10 @@ impl Verdict {
     }
 }
 
-/// `Stalled` or `Reconciling`, which kstatus reads for Helm and Flux. Each exists only while it is True.
+/// Returns the `Stalled` or `Reconciling` condition, which Helm and Flux read through kstatus. Each exists only while it is True.
 ///
-/// These tools give up on `Stalled`, so `obstacle` must be something that only the user can end. A group that `is_held` by a pause
-/// or by hibernation is not reconciling.
+/// These tools stop waiting on `Stalled`, so `obstacle` must be a problem that only the user can fix. A paused or
+/// hibernated group (`is_held`) is not `Reconciling`.
 #[must_use]
 pub fn progress(
     ready: &Verdict,

@@ -1,4 +1,4 @@
-//! The custom resource definition as a manifest.
+//! Generates the CRDs from the Rust types, adds what the derive cannot express, and renders them as YAML.
 
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{
     CustomResourceDefinition, JSON, JSONSchemaProps, JSONSchemaPropsOrArray,
@@ -7,10 +7,10 @@ use kube::CustomResourceExt;
 
 use super::{Pipeline, ShardedPipeline, sharded};
 
-/// Fields whose types are Kubernetes' own.
+/// Fields with built-in Kubernetes types.
 ///
-/// Their insides keep the schema and lose the descriptions, which `kubectl explain pod` has, too:
-/// with them the definition would not fit into the annotation that `kubectl apply` makes.
+/// Their nested fields keep their schemas but lose their descriptions, which `kubectl explain pod` shows anyway. With them,
+/// the CRD would not fit into the annotation that `kubectl apply` writes.
 const FOREIGN: &[&str] = &[
     "affinity",
     "conditions",
@@ -47,7 +47,7 @@ pub fn sharded_definition() -> CustomResourceDefinition {
 
 /// Adds what the derive cannot express.
 fn completed(mut definition: CustomResourceDefinition) -> CustomResourceDefinition {
-    // Tells implementations of the Service Binding specification that `status.binding` names a Secret.
+    // This label declares to Service Binding implementations that `status.binding` names a Secret.
     let provisioned = "servicebinding.io/provisioned-service".to_owned();
     definition.metadata.labels = Some([(provisioned, "true".to_owned())].into());
     for version in &mut definition.spec.versions {
@@ -65,10 +65,10 @@ fn completed(mut definition: CustomResourceDefinition) -> CustomResourceDefiniti
     definition
 }
 
-/// Lets a Pipeline be without a spec: it is the one with `spec: {}`.
+/// Defaults a missing spec to `{}`.
 ///
-/// Needed even by those who write `spec: {}`: when everything is taken out of a spec, server-side apply
-/// leaves `null` behind, which the API server replaces by a default and refuses without one.
+/// Manifests with `spec: {}` need this too. When the last field is removed from a spec, server-side apply leaves `null`,
+/// which the API server rejects unless there is a default.
 fn allow_no_spec(schema: &mut JSONSchemaProps) {
     let spec = schema
         .properties
@@ -79,7 +79,8 @@ fn allow_no_spec(schema: &mut JSONSchemaProps) {
     }
 }
 
-/// Gives a new Pipeline a status that is behind its spec. Flux and `kstatus` take an object without one for healthy.
+/// Gives a new Pipeline a status with an outdated `observedGeneration`. Flux and `kstatus` consider an object without a
+/// status healthy.
 fn default_status(schema: &mut JSONSchemaProps) {
     let properties = schema.properties.as_mut();
     if let Some(status) = properties.and_then(|all| all.get_mut("status")) {
@@ -87,7 +88,7 @@ fn default_status(schema: &mut JSONSchemaProps) {
     }
 }
 
-/// Declares the name, which every object has: rules that speak of it can name it as their field then.
+/// Declares `metadata.name` in the schema, so that validation rules can use it as their field path.
 fn declare_name(schema: &mut JSONSchemaProps) {
     let of_type = |kind: &str| JSONSchemaProps {
         type_: Some(kind.to_owned()),
@@ -103,7 +104,7 @@ fn declare_name(schema: &mut JSONSchemaProps) {
 /// The CRD of a Pipeline as YAML.
 ///
 /// # Panics
-/// Never in practice: the definition is made of types known at compile time.
+/// Never in practice, because the CRD is plain data that always serialises.
 #[must_use]
 pub fn crd_yaml() -> String {
     yaml(&definition())
@@ -128,7 +129,7 @@ fn yaml(definition: &CustomResourceDefinition) -> String {
     }
 }
 
-/// Looks for foreign fields below `schema`, the schema of the field called `name`.
+/// Removes the descriptions inside the [`FOREIGN`] fields below `schema`, which belongs to the field `name`.
 fn trim(schema: &mut JSONSchemaProps, name: &str) {
     for (field, inner) in schema.properties.iter_mut().flatten() {
         let path = format!("{name}.{field}");
@@ -143,7 +144,7 @@ fn trim(schema: &mut JSONSchemaProps, name: &str) {
     }
 }
 
-/// Removes every description below `schema`, not its own.
+/// Removes every description below `schema`, but keeps that of `schema` itself.
 fn silence_below(schema: &mut JSONSchemaProps) {
     let fields = schema
         .properties

@@ -1,7 +1,8 @@
-//! The protections that a group gets where its spec is silent: a password, a volume with an AOF, a memory limit and fencing. Pure.
+//! The protections that a group gets unless its spec overrides them: a password, a volume with an AOF, a memory limit and fencing.
 //!
-//! The operator decides them once, when it creates the group, and keeps that [`Record`] with the group's data. The part that
-//! applies to the present spec is a [`Fragment`], and the effective spec is the user's spec over that fragment.
+//! The operator chooses them once, when it creates the group, and stores that [`Record`] with the group's data, so that a
+//! later operator's defaults do not change an existing group. The part that applies to the current spec is a [`Fragment`].
+//! The effective spec is the user's spec merged over that fragment. This module does no I/O.
 
 use k8s_openapi::{
     api::core::v1::{EmptyDirVolumeSource, ResourceRequirements},
@@ -25,7 +26,7 @@ const VOLUME_MIN: u64 = 4 * GIB;
 /// The requests of a server whose spec and record name no resources.
 pub(crate) const REQUESTS: [(&str, &str); 2] = [("cpu", "50m"), ("memory", "64Mi")];
 
-/// The defaults that a group was created with. A group of an earlier build has the empty record.
+/// The defaults that a group was created with. The record is empty for groups that predate these defaults.
 #[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(default, rename_all = "camelCase")]
 #[expect(clippy::struct_excessive_bools, reason = "independent defaults")]
@@ -37,12 +38,12 @@ pub struct Record {
     volume_size: Option<String>,
     append_only: bool,
     fencing: bool,
-    /// Whether a cache gets a volume and an AOF when it stops being one.
+    /// Whether a group that was created as a cache gets a volume and an AOF once its eviction policy is no longer `allkeys-*`.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     persists_as_store: bool,
 }
 
-/// The PVCs that a group has, or that its StatefulSet asks for.
+/// The PVCs that a group has, or that its StatefulSet requests.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Volumes {
     /// The size that they were requested with, as a quantity.
@@ -52,11 +53,11 @@ pub struct Volumes {
 }
 
 impl Record {
-    /// The defaults of a new group. They also cover what `spec` sets or declines now, since a later edit may remove that.
+    /// The defaults of a new group. They also cover fields that `spec` sets or opts out of, since a later edit may remove those.
     #[must_use]
     pub fn for_new_group(spec: &PipelineSpec) -> Self {
         let data = &spec.pipeline;
-        // A server needs as much again as `maxmemory` for forks and buffers.
+        // A server needs twice its `maxmemory`, to leave room for forks and buffers.
         let max_memory = data.directive("maxmemory");
         let needed = max_memory.and_then(|it| directive::size(&it)?.checked_mul(2));
         let memory = needed.unwrap_or(0).max(MEMORY);
@@ -90,7 +91,7 @@ impl Record {
         (*self != Self::default()).then(|| json!(self).to_string())
     }
 
-    /// What applies to `spec` in a group with these volumes. The empty record gives no more than the size for `auto`.
+    /// The defaults that apply to `spec` in a group with these volumes. The empty record only resolves the storage size `auto`.
     #[must_use]
     pub fn fragment(&self, spec: &PipelineSpec, volumes: Option<&Volumes>) -> Fragment {
         let (data, mut fragment) = (&spec.pipeline, Fragment::default());
@@ -163,7 +164,7 @@ fn initial_size(memory: u64) -> String {
     gibibytes(volume_for(memory).max(VOLUME_MIN))
 }
 
-/// A volume holds the base of an AOF, as much again of later writes, their rewrite and a snapshot.
+/// The volume size for a memory limit: room for an AOF's base, as much again of later writes, a rewrite and a snapshot.
 #[must_use]
 pub fn volume_for(memory: u64) -> u64 {
     memory.saturating_mul(4)
@@ -173,16 +174,18 @@ fn gibibytes(size: u64) -> String {
     format!("{}Gi", size.div_ceil(GIB))
 }
 
-/// How far a default volume may grow after the memory has been raised. It grows only when it fills up, so a mistyped limit costs
-/// no storage, and a storage class that cannot expand does not get in the way of the edit.
+/// The size to which a default volume may grow after the memory limit has been raised.
+///
+/// The volume grows only when it fills up. A mistyped limit therefore costs no storage, and a storage class that cannot
+/// expand volumes does not block the edit.
 fn growth_bound(spec: &PipelineSpec, size: &str) -> Option<String> {
     let bounds = spec.maintenance.as_ref().and_then(|it| it.grow_to.as_ref());
     let grown = bounds.and_then(|it| growth::bytes(it.memory.as_ref()));
     let needed = volume_for(named_memory(&spec.pipeline).max(grown)?);
     let is_open = bounds.is_none_or(|it| it.storage.is_none());
     let size = quantity::bytes(&Quantity(size.to_owned()))?;
-    // `auto` never chooses so little, so this is the chart's former default, which an upgrade must not resize. That chart refused
-    // more memory than volume, so more has been added since.
+    // `auto` never chooses such a small size, so this is the chart's former default, which an upgrade must not resize. That
+    // chart rejected a memory limit above the volume size, so a larger limit must have been set since.
     let is_kept = has_auto_size(&spec.pipeline)
         && size < VOLUME_MIN
         && named_memory(&spec.pipeline) <= Some(size);
@@ -197,7 +200,7 @@ fn names_memory(data: &DataSpec) -> bool {
     lists.flatten().any(|it| it.contains_key("memory"))
 }
 
-/// The memory limit. Without one, a request says only that the data may be larger than the default.
+/// The memory limit in the spec. Without a limit, the request is used, but only to raise the default.
 fn named_memory(data: &DataSpec) -> Option<u64> {
     let resources = data.resources.as_ref()?;
     let requested = || Some(quantity::memory(resources.requests.as_ref())?.max(MEMORY));
@@ -225,10 +228,10 @@ impl Fragment {
         fill(&mut self.fields, &nested);
     }
 
-    /// The effective spec.
+    /// Merges `spec` over these defaults, which gives the effective spec.
     ///
     /// # Errors
-    /// If a field does not have the type that the spec gives it.
+    /// If a default does not have the type of its field in the spec.
     pub fn under(&self, spec: &PipelineSpec) -> serde_json::Result<PipelineSpec> {
         let mut merged = json!(spec);
         let defaults = json!(self);
@@ -241,7 +244,7 @@ impl Fragment {
         if let Some(fields) = merged.as_object_mut() {
             fill(fields, &defaults);
         }
-        // From text, like every other spec, so that no second deserialiser is compiled.
+        // Parse from text, as for every other spec, so that no second deserialiser is compiled.
         serde_json::from_slice(merged.to_string().as_bytes())
     }
 }
@@ -296,12 +299,13 @@ impl PipelineSpec {
         }
     }
 
-    /// A status that this version cannot read counts as every default, so that no copy of the group loses a protection.
+    /// Applies the defaults from a status. If this version cannot parse them, all defaults apply, so that a copy of the
+    /// group never loses a protection.
     fn with_reported(&self, reported: &Fragment) -> Self {
         reported.under(self).unwrap_or_else(|_| self.of_new_group())
     }
 
-    /// Declines each protection that this effective spec lacks, so that a new group made from it behaves the same.
+    /// Opts out explicitly of each protection that this effective spec lacks, so that a new group created from it behaves the same.
     pub fn state_opt_outs(&mut self) {
         self.no_password = self.auth.is_none();
         let data = &mut self.pipeline;

@@ -1,9 +1,9 @@
-//! Which directives a custom configuration may set, and what a running server does with them.
+//! Classifies the redis.conf directives of a custom configuration.
 //!
-//! Three answers for a server's directive: refused (it would break the group, or has a field of its
-//! own), taken by a restart only, or taken live with `CONFIG SET`. Names are lower case here; the
-//! servers do not care. The lists follow what Redis 7.0 and 8.0 and Valkey 8.1 do. [`mod@line`] reads
-//! the text of a directive, [`value`] tells whether a server has a value already.
+//! A directive is either refused (it would break the group, or the spec has a field for it), applied by a restart, or
+//! applied live with `CONFIG SET`. The lists follow Redis 7.0 and 8.0 and Valkey 8.1, and use lower-case names because
+//! servers ignore case. [`mod@line`] parses a directive, and [`value`] checks whether a server already has the desired
+//! value.
 
 pub mod line;
 pub mod value;
@@ -62,7 +62,7 @@ pub const REFUSED: &[(&str, &str)] = &[
     ("user", USERS),
 ];
 
-/// Beginnings of directives that a Pipeline may not set, each with what to do instead.
+/// Prefixes of directives that a Pipeline may not set, each with what to do instead.
 pub const REFUSED_PREFIXES: &[(&str, &str)] = &[
     (
         "cluster-",
@@ -104,7 +104,7 @@ const PROTECTED: &str = "it would let clients run code or write files in the con
 const ROLE: &str = "the Dukes manage replication";
 const USERS: &str = "the operator manages ACL users; add yours with spec.auth.users";
 
-/// Settings of a Duke that a Pipeline may make, by `SENTINEL SET`, each with its least value.
+/// The `SENTINEL SET` options that a Pipeline may set on its Dukes, each with its minimum value.
 pub const DUKE_SETTINGS: &[(&str, u64)] = &[
     ("down-after-milliseconds", 1),
     ("failover-timeout", 1),
@@ -123,10 +123,11 @@ pub fn refusal(directive: &str) -> Option<&'static str> {
     exact.or_else(begins).map(|(_, remedy)| *remedy)
 }
 
-/// The directives by which a server takes a snapshot when it is told to stop, or does not.
+/// The directives that decide whether a server saves a snapshot at shutdown.
 pub const OF_LAST_SNAPSHOT: [&str; 2] = ["save", "shutdown-on-sigterm"];
 
-/// Whether a server with these settings takes one. Unless they say otherwise it has our save points ([`value::OURS`]).
+/// Whether a server with these settings saves a snapshot at shutdown. Without `save`, the operator's save points in
+/// [`value::OURS`] apply.
 #[must_use]
 pub fn takes_last_snapshot(settings: &BTreeMap<String, String>) -> bool {
     let [points, flags] = OF_LAST_SNAPSHOT.map(|name| settings.get(name));
@@ -134,7 +135,7 @@ pub fn takes_last_snapshot(settings: &BTreeMap<String, String>) -> bool {
         && flags.is_none_or(|flags| !flags.to_lowercase().contains("nosave"))
 }
 
-/// Directives that a server reads at its start only.
+/// Directives that a server reads only at startup.
 const AT_START: &[&str] = &[
     "always-show-logo",
     "aof-rewrite-cpulist",
@@ -164,7 +165,7 @@ const AT_START: &[&str] = &[
     "tcp-backlog",
 ];
 
-/// Directives that take several values. All others take one, which has to be quoted if there are blanks in it.
+/// Directives that take several values. All others take one, which must be quoted if it contains spaces.
 const SEVERAL_VALUES: &[&str] = &[
     "aof-offload-write-timeout",
     "client-output-buffer-limit",
@@ -182,15 +183,16 @@ pub(crate) fn takes_several_values(directive: &str) -> bool {
     SEVERAL_VALUES.contains(&directive)
 }
 
-/// Whether a server would not start with the line, because it has more values than the directive takes. A running server
-/// does not tell.
+/// Whether the line has more values than the directive takes. A server would fail to start with it, but `CONFIG SET` does
+/// not detect this.
 #[must_use]
 pub fn has_too_many_values(directive: &Directive) -> bool {
     directive.count > 1 && !SEVERAL_VALUES.contains(&directive.name.as_str())
 }
 
-/// The line of a file with which a server starts. Several values in one pair of quotes are one to it there, although it takes
-/// them so while it runs.
+/// The directive as a line of the startup configuration file.
+///
+/// A quoted list of values is unquoted. `CONFIG SET` accepts it, but in a file it would count as a single value.
 #[must_use]
 pub fn file_line(directive: &Directive) -> String {
     let Directive {
@@ -205,10 +207,10 @@ pub fn file_line(directive: &Directive) -> String {
     }
 }
 
-/// Whether only a restart brings a directive into force.
+/// Whether a directive takes effect only after a restart.
 ///
-/// A directive that no list knows is tried live: the server's own answer is the best judge of it,
-/// and a pod that is not restarted cannot fail to come up again.
+/// An unknown directive is tried with `CONFIG SET`. The server's reply is the most reliable check, and it avoids a restart
+/// from which the pod might not recover.
 #[must_use]
 pub fn needs_restart(directive: &str) -> bool {
     AT_START.contains(&directive)

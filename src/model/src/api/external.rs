@@ -56,7 +56,7 @@ impl External {
     }
 }
 
-/// What an external Service leads to.
+/// The pods to which an external Service routes.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Target {
     Master,

@@ -1,4 +1,6 @@
 //! The resolved form of `spec.bootstrap`, `spec.standby` and `spec.readOnly`.
+//!
+//! During a restore or as a standby, a group has no master and "follows": its servers replicate from a mover pod.
 
 #![expect(missing_docs, reason = "the remaining names explain themselves")]
 
@@ -22,7 +24,7 @@ pub const SPENT_STANDBY: &str = "spec.standby is ignored because the group was p
 pub const AWAITS_FENCE: &str = "waiting for the source to be fenced: set spec.readOnly on a source Pipeline, or \
                                        min-replicas-to-write 999 on every server of another source";
 
-/// What the spec asks for.
+/// The restore, standby and write fence that a spec requests.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Request {
     /// Where the servers take their data from. Absent once the group is promoted.
@@ -32,7 +34,7 @@ pub struct Request {
     /// The last writes of the source's masters, if the spec names them.
     pub fenced_at: Vec<Position>,
     pub read_only: bool,
-    /// Why the origin is the store of `spec.backup`, if it is.
+    /// Set if the origin is the store of `spec.backup`, with the purpose of reading it.
     pub own_store: Option<OwnStore>,
     /// Whether `spec.bootstrap` has yet to run.
     pub has_bootstrap: bool,
@@ -49,7 +51,7 @@ pub enum OwnStore {
     Restore,
 }
 
-/// How `spec.backup` bears on restores.
+/// The settings of `spec.backup` that affect restores.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct BackupLink {
     /// The store's location.
@@ -57,10 +59,10 @@ pub struct BackupLink {
     /// The Pipeline's namespace, which with its name identifies its backups.
     pub namespace: String,
     pub restores_when_empty: bool,
-    /// Whether the group may take the store over from a predecessor. One that started empty without
-    /// looking there may not, because it would expire the backups that a user still needs.
+    /// Whether the group may take over the store from a previous Pipeline. A group that started empty without checking the
+    /// store may not, because it would expire backups that a user still needs.
     pub inherits: bool,
-    /// The data that the group found on its volumes in place of a restore, for the movers to compare with the store.
+    /// Identifies the data that the group found on its volumes and kept instead of restoring. The movers compare it with the store.
     pub kept_data: Option<String>,
     /// Whether the group has found such data, which is not recorded yet. No mover may run until it is.
     pub awaits_kept_data: bool,

@@ -1,4 +1,6 @@
-//! The gate of `durability: Synchronous`: its ports, and the file with which the operator configures it in each agent.
+//! The ports and the configuration file of the gate, which implements `durability: Synchronous`.
+//!
+//! The gate is a proxy in each data pod's agent that holds replies until enough replicas have confirmed the writes behind them.
 
 use serde::{Deserialize, Serialize};
 
@@ -6,25 +8,25 @@ use serde::{Deserialize, Serialize};
 pub const GATE_PORT: u16 = 6381;
 /// The gate's port in front of [`REDIS_TLS_PORT`](super::REDIS_TLS_PORT).
 pub const GATE_TLS_PORT: u16 = 6382;
-/// The Service ports, without TLS and with it, by which movers reach the servers themselves.
+/// The plaintext and TLS Service ports through which movers reach the servers directly, bypassing the gate.
 pub(crate) const DIRECT_PORTS: [u16; 2] = [6383, 6384];
-/// The file's key in the data pods' ConfigMap. The gate is open while it exists.
+/// The file's key in the data pods' ConfigMap. The gate accepts connections while the file exists.
 pub const KEY: &str = "gate";
-/// The fewest data pods. With two, every restart would be an outage.
+/// The minimum number of data pods. With two, every restart would be an outage.
 pub(crate) const PODS_MIN: u16 = 3;
 
 const BUFFER_BYTES_MAX: u64 = 32 << 20;
-/// What one connection takes in the agent and the kernel.
+/// The memory that one connection uses in the agent and the kernel.
 const CONNECTION_BYTES: u64 = 16 << 10;
 /// The servers' default of `maxclients`.
 const MAX_CLIENTS: u64 = 10_000;
 
-/// When the gate passes the reply to a write.
+/// When the gate forwards the reply to a write.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub enum Mode {
-    /// The gate passes replies without waiting.
+    /// The gate forwards replies without waiting.
     Passing,
-    /// It holds them until replicas confirm.
+    /// The gate holds replies until replicas confirm the writes.
     Holding,
     /// The master's agent also disconnects applications that bypass the gate.
     Exclusive,
@@ -34,11 +36,11 @@ pub enum Mode {
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct GateFile {
-    /// When replies pass.
+    /// When the gate forwards replies.
     pub mode: Mode,
     port: u16,
     tls_port: u16,
-    /// For as long as the Dukes have no count.
+    /// The number of replicas that must confirm a write, used until the Dukes supply a count.
     confirmations: usize,
     #[serde(flatten)]
     limits: Option<Limits>,
@@ -58,7 +60,7 @@ impl GateFile {
     }
 }
 
-/// How many replicas confirm a write in a group of so many data pods.
+/// How many replicas must confirm a write in a group with this many data pods.
 #[must_use]
 pub fn confirmations(pods: usize) -> usize {
     (pods / 2).max(1)
@@ -73,7 +75,7 @@ pub struct Limits {
 }
 
 impl Limits {
-    /// What `maxclients` connections need, but at most an eighth of the `limit`.
+    /// Reserves enough memory for `maxclients` connections, but at most an eighth of the container's `limit`.
     #[must_use]
     pub fn within(limit: u64, max_clients: Option<&String>) -> Self {
         let max_clients = max_clients

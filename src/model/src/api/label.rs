@@ -1,95 +1,93 @@
-//! Labels and annotations, and which of them selectors may use.
+//! The labels and annotations that the operator reads and writes, and the selectors built from them.
 //!
-//! Selectors use [`PIPELINE`], [`COMPONENT`] and [`ROLE`] only. They never change for the life of
-//! a Pipeline and are never taken from the user, so no change of a spec meets an immutable selector.
+//! These selectors use only [`PIPELINE`], [`COMPONENT`] and [`ROLE`]. They are fixed for the life of a Pipeline and never
+//! contain user-supplied labels, so no spec change can conflict with an immutable selector.
 
 use std::collections::BTreeMap;
 
-/// Who looks after an object; [`MANAGER`] for ours.
+/// The tool that manages an object; [`MANAGER`] for the operator's objects.
 pub const MANAGED_BY: &str = "app.kubernetes.io/managed-by";
-/// The value of [`MANAGED_BY`] of everything that this operator makes.
+/// The value of [`MANAGED_BY`] on every object that the operator creates.
 pub const MANAGER: &str = "pipeline-operator";
 /// The Pipeline's name, except on pods; see [`pod_name`].
 pub const NAME: &str = "app.kubernetes.io/name";
-/// The Pipeline an object belongs to, by its name.
+/// The name of the Pipeline that an object belongs to.
 pub const PIPELINE: &str = "kubernetes.lol/pipeline";
-/// The sharded Pipeline that an object or pod belongs to, by its name.
+/// The name of the sharded Pipeline that an object or pod belongs to.
 pub const SHARDED_PIPELINE: &str = "kubernetes.lol/sharded-pipeline";
 
 /// The index of the shard that an object or pod belongs to.
 pub const SHARD: &str = "kubernetes.lol/shard";
 
-/// Which half of a Pipeline an object belongs to.
+/// The [`Component`] that an object belongs to.
 pub const COMPONENT: &str = "kubernetes.lol/component";
-/// By which Services select pods. Of a data pod [`ROLE_MASTER`] or [`ROLE_REPLICA`], absent until it is known; of a Duke
-/// [`ROLE_DUKE`]; of either [`ROLE_OUT_OF_SYNC`].
+/// The label by which Services select pods. A data pod has [`ROLE_MASTER`] or [`ROLE_REPLICA`] once its role is known, and
+/// a Duke has [`ROLE_DUKE`]. Either can have [`ROLE_OUT_OF_SYNC`] instead.
 pub const ROLE: &str = "kubernetes.lol/role";
-/// The value of [`ROLE`] of the one pod that takes writes.
+/// The value of [`ROLE`] on the one pod that accepts writes.
 pub const ROLE_MASTER: &str = "master";
-/// The value of [`ROLE`] of the others.
+/// The value of [`ROLE`] on the other data pods.
 pub const ROLE_REPLICA: &str = "replica";
-/// The value of [`ROLE`] with which a Duke's pod begins.
+/// The initial value of [`ROLE`] on a Duke's pod.
 pub const ROLE_DUKE: &str = "duke";
-/// The value of [`ROLE`] of a replica or a Duke that is cut off from the group while it counts as ready. No Service selects it.
+/// The value of [`ROLE`] on a replica or Duke that is partitioned from the group but still Ready. No Service selects it.
 pub const ROLE_OUT_OF_SYNC: &str = "out-of-sync";
-/// Kubernetes' label of a node, and on newer clusters of its pods, that names its failure zone.
+/// The Kubernetes label with a node's zone. Newer clusters also set it on the node's pods.
 pub const ZONE: &str = "topology.kubernetes.io/zone";
 
 /// Annotation of owned objects: the hash of what was rendered.
 pub const HASH: &str = "kubernetes.lol/hash";
-/// Annotation of the data ConfigMap: the uid that the pod with the candidate had when it got it.
+/// Annotation of the data ConfigMap: the UID of the pod that was given the candidate configuration, at the time it was given.
 pub const CANDIDATE: &str = "kubernetes.lol/candidate";
-/// Annotation of the data ConfigMap: the uids of pods that may have started with a former text.
+/// Annotation of the data ConfigMap: the UIDs of pods that may have started with an earlier configuration.
 pub const OUTDATED: &str = "kubernetes.lol/outdated";
-/// Annotation of the data ConfigMap: the names of the custom directives it holds that a running
-/// server takes live, so that one taken out of the spec later can be put back to its default.
+/// Annotation of the data ConfigMap: the names of its custom directives that are applied live. The operator uses it to
+/// reset a directive that is later removed from the spec.
 pub const LIVE_DIRECTIVES: &str = "kubernetes.lol/live-directives";
 
-/// Annotation of StatefulSet and Deployment: the hash of what the user asked of these pods when
-/// their template was rendered.
+/// Annotation of the StatefulSet and Deployment: the hash of the user's pod settings when the pod template was rendered.
 pub const MADE_FOR: &str = "kubernetes.lol/made-for";
-/// Label of an external Service: what it leads to.
+/// Label of an external Service: the pods to which it routes.
 pub const EXTERNAL: &str = "kubernetes.lol/external";
 /// Annotation of an external Service: its value of `spec.networking.external.host`.
 pub const EXTERNAL_HOST: &str = "kubernetes.lol/external-host";
 /// Annotation of a data pod's Service whose hostname was withdrawn: the UID of the pod that it is deleted with.
 pub const KEPT_FOR: &str = "kubernetes.lol/kept-for";
-/// Annotation of StatefulSet and Deployment: their pods' template as it was rendered, which stays in
-/// force until the user asks for something else.
+/// Annotation of the StatefulSet and Deployment: the pod template as rendered. It stays in use until the user's pod
+/// settings change.
 pub const TEMPLATE: &str = "kubernetes.lol/template";
 /// Annotation of the StatefulSet: the server image to run while `spec.pipeline.image` is unset. On a shard, it marks an
 /// image that the parent's template does not name.
 pub const DEFAULT_IMAGE: &str = "kubernetes.lol/default-image";
 /// Annotation of the users Secret, the StatefulSet, its PVCs and a shard's Pipeline: the defaults that the group was created with.
 pub const DEFAULTS: &str = "kubernetes.lol/defaults";
-/// Annotation of a Pipeline, and then of its pods: when the user asked for their restart. The same
-/// that `kubectl rollout restart` writes.
+/// Annotation of a Pipeline, copied to its pods: when the user requested a restart. `kubectl rollout restart` uses the same key.
 pub const RESTARTED_AT: &str = "kubectl.kubernetes.io/restartedAt";
 /// Annotation of a Pipeline or sharded Pipeline from the chart: the paths of the Helm values that set its spec, separated by spaces.
 pub const CHART_VALUES: &str = "kubernetes.lol/chart-values";
 /// Annotation of a group: what `kubectl pipeline migrate` has moved into it.
 pub const MIGRATION: &str = "kubernetes.lol/migration";
-/// Annotation of a disruption budget that allows nothing: why.
+/// Annotation of a disruption budget: why it currently allows no eviction.
 pub const CLOSED_BECAUSE: &str = "kubernetes.lol/closed-because";
-/// Annotation of a Pipeline, set by a human and removed by the operator: the data pod that becomes
-/// master of a group that has none, or goes on as its master, although data is lost by it.
+/// Annotation of a Pipeline, set by a user and removed by the operator: the data pod to promote in a group without a
+/// master, or to keep as master, even though data is lost.
 pub const ACCEPT_DATA_LOSS: &str = "kubernetes.lol/accept-data-loss";
-/// Annotation of a Pipeline, set by a human and removed by the operator: the data pod that the master is moved to.
+/// Annotation of a Pipeline, set by a user and removed by the operator: the data pod to switch over to.
 pub const SWITCHOVER_TO: &str = "kubernetes.lol/switchover-to";
 
-/// Annotation of a Pipeline, set by a human and removed by the operator: the passwords of the group's own users are
-/// changed. The value tells one order from the next.
+/// Annotation of a Pipeline, set by a user and removed by the operator: a request to rotate the system users' passwords.
+/// The value distinguishes one request from the next.
 pub const ROTATE_PASSWORDS: &str = "kubernetes.lol/rotate-passwords";
 /// Annotation of an EndpointSlice that Kubernetes manages: the version of the operator's emptied
 /// slice after which the operator last touched it.
 pub const REFRESHED_AFTER: &str = "kubernetes.lol/refreshed-after";
 /// Annotation of a data pod during an in-place resize: the hash of its template without CPU and memory.
 pub const RESIZING: &str = "kubernetes.lol/resizing";
-/// On a data pod whose resize has failed: hashes of the template that it failed to reach.
+/// Annotation of a data pod whose resize has failed: hashes of the template that it failed to reach.
 pub const FAILED_RESIZE: &str = "kubernetes.lol/failed-resize";
 /// Annotation of the StatefulSet and its PVCs: the memory limit that the group has grown to. On a shard, the one that it starts with.
 pub const GROWN_MEMORY: &str = "kubernetes.lol/grown-memory";
-/// Annotation of a PVC that a scale-down has left: the remaining pods had all of its data.
+/// Annotation of a PVC left over from a scale-down: the remaining pods had all of its data.
 pub const SUPERSEDED: &str = "kubernetes.lol/superseded";
 /// Annotation of a StatefulSet that is about to be recreated with another claim template.
 pub const OUTDATED_CLAIMS: &str = "kubernetes.lol/outdated-claims";
@@ -97,14 +95,14 @@ pub const OUTDATED_CLAIMS: &str = "kubernetes.lol/outdated-claims";
 pub const PASSWORD_SOURCE: &str = "kubernetes.lol/password-source";
 /// Annotation of a user's generated passwords during a rotation: the request for which they were replaced.
 pub const ROTATED_FOR: &str = "kubernetes.lol/rotated-for";
-/// Annotation of a pod: when its kubelet was last asked to renew its files.
+/// Annotation of a pod: when the operator last prompted the kubelet to refresh the pod's mounted files.
 pub const FILES_REQUESTED: &str = "kubernetes.lol/files-requested";
 
 /// Label of an EndpointSlice: its Service.
 pub const SERVICE_NAME: &str = "kubernetes.io/service-name";
-/// Label of an EndpointSlice: who writes it.
+/// Label of an EndpointSlice: the controller that manages it.
 pub const SLICE_MANAGER: &str = "endpointslice.kubernetes.io/managed-by";
-/// The value of [`SLICE_MANAGER`] of the slices that Kubernetes makes from a Service's selector.
+/// The value of [`SLICE_MANAGER`] on the slices that Kubernetes creates from a Service's selector.
 pub const SLICE_CONTROLLER: &str = "endpointslice-controller.k8s.io";
 
 /// The two halves of a Pipeline.
@@ -127,7 +125,7 @@ impl Component {
     }
 }
 
-/// The labels that select the pods of one half of a Pipeline.
+/// The labels that select the pods of one component of a Pipeline.
 #[must_use]
 pub fn selector(pipeline: &str, component: Component) -> BTreeMap<String, String> {
     BTreeMap::from([
@@ -144,7 +142,7 @@ pub fn role_selector(pipeline: &str, component: Component, role: &str) -> BTreeM
     labels
 }
 
-/// All labels of an owned object. A pod has these with [`pod_name`].
+/// All labels of an owned object. On pods, [`pod_name`] replaces the label [`NAME`].
 #[must_use]
 pub fn all(pipeline: &str, component: Component) -> BTreeMap<String, String> {
     let mut labels = selector(pipeline, component);
@@ -159,13 +157,14 @@ pub fn all(pipeline: &str, component: Component) -> BTreeMap<String, String> {
     labels
 }
 
-/// The label [`NAME`] of a group's pods. An application's Service selects by this key, and may have the group's name as its value.
+/// The label [`NAME`] of a group's pods. It has a prefix because an application's Service may select on this key, with the
+/// group's name as the value.
 #[must_use]
 pub fn pod_name(pipeline: &str) -> (String, String) {
     (NAME.to_owned(), format!("pipeline-{pipeline}"))
 }
 
-/// A selector as the API's query text, `a=b,c=d`.
+/// Formats a selector for an API query, as `a=b,c=d`.
 #[must_use]
 pub fn query(labels: &BTreeMap<String, String>) -> String {
     labels

@@ -1,4 +1,4 @@
-//! `spec.maintenance` and `status.maintenance`. Pure.
+//! The types of `spec.maintenance` and `status.maintenance`, which cover automatic updates and growth.
 
 #![expect(missing_docs, reason = "the remaining names explain themselves")]
 
@@ -113,7 +113,8 @@ impl AutomaticUpdate {
         }
     }
 
-    /// What the update brings. Each target succeeds or fails for all groups that get it.
+    /// The operator version and server image that the update installs. Success or failure of each target applies to all
+    /// groups that receive it.
     #[must_use]
     pub fn targets(&self) -> Vec<String> {
         let operator = format!("operator {}", self.operator);
@@ -121,7 +122,7 @@ impl AutomaticUpdate {
         operator.into_iter().chain(self.image.clone()).collect()
     }
 
-    /// The targets, for messages. An update without any takes a failed patch release back.
+    /// The targets, for messages. An update without targets rolls back a failed patch release.
     #[must_use]
     pub fn describe(&self) -> String {
         let targets = self.targets();
@@ -138,7 +139,7 @@ impl AutomaticUpdate {
 pub enum UpdateStage {
     /// The window is closed, or there is another obstacle.
     Pending,
-    /// The group could start, and asks for a slot.
+    /// The group is ready to start, and waits until the operator's limit on concurrent updates allows it.
     Queued,
     Running,
     /// All pods are updated, and must now stay healthy for a while.
@@ -161,7 +162,7 @@ impl UpdateStage {
         !self.is_waiting() && self != Self::Done
     }
 
-    /// Whether the update counts against the operator's limit.
+    /// Whether the update counts against the operator's limit on concurrent updates.
     #[must_use]
     pub fn holds_slot(self) -> bool {
         matches!(self, Self::Running | Self::Settling)

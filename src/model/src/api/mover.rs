@@ -15,7 +15,7 @@ pub const COMPONENT: &str = "mover";
 pub const TASK: &str = "kubernetes.lol/task";
 /// The value of [`TASK`] on the plugin's pods for `undo` and `restore --in-place`.
 pub const UNDO_TASK: &str = "undo";
-/// Annotation of mover pods and backup Jobs: the location of their store.
+/// Annotation of mover pods and backup Jobs: the location of their backup store.
 pub(crate) const STORE: &str = "kubernetes.lol/store";
 
 /// What a mover pod does.

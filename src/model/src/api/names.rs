@@ -1,20 +1,18 @@
-//! The names of a Pipeline's objects: the only place that spells `pipeline-<NAME>` and
-//! `duke-<NAME>`.
+//! The names of a Pipeline's objects and hosts. Only this module builds `pipeline-<NAME>` and `duke-<NAME>`.
 //!
-//! Promises that no two Pipelines of one namespace share a name, given that the API server refuses
-//! the endings in [`RESERVED_ENDINGS`], and that every name and label value is short enough when
-//! the Pipeline's is at most [`NAME_MAX`] characters.
+//! Two Pipelines in one namespace never share an object name, provided that the API server rejects [`RESERVED_ENDINGS`].
+//! Every name and label value fits Kubernetes' limits if the Pipeline's name has at most [`NAME_MAX`] characters.
 
-/// The volume of data pods with volume claims, unless the spec calls it otherwise.
+/// The default name of the data pods' volume claim template.
 pub const DATA_VOLUME: &str = "data";
-/// The longest name a Pipeline may have.
+/// The maximum length of a Pipeline's name.
 ///
-/// The longest thing made from it is the label that a StatefulSet puts on its pods,
-/// `pipeline-<NAME>-<10 characters>`, which may have 63 characters.
+/// The longest derived value is the revision label that a StatefulSet puts on its pods, `pipeline-<NAME>-<10 characters>`,
+/// which is limited to 63 characters.
 pub const NAME_MAX: usize = 40;
 
-/// Endings a Pipeline's name may not have: `a-pods` would own the Service `pipeline-a-pods`, which
-/// belongs to Pipeline `a`. No object of ours ends in `-master`, but those of former versions do.
+/// Suffixes that a Pipeline's name must not have. For example, `a-pods` would own the Service `pipeline-a-pods`, which
+/// belongs to Pipeline `a`. Only objects of earlier operator versions end in `-master`.
 pub const RESERVED_ENDINGS: [&str; 3] = ["-master", "-replicas", "-pods"];
 
 /// The names of one Pipeline's objects.
@@ -128,13 +126,13 @@ impl Names {
         format!("{}-users", self.data())
     }
 
-    /// The Secret that tells clients the password that was made for them.
+    /// The Secret with the generated client password.
     #[must_use]
     pub fn auth_secret(&self) -> String {
         format!("{}-auth", self.data())
     }
 
-    /// The Secret that tells applications how to reach the group.
+    /// The Secret with connection details for applications.
     #[must_use]
     pub fn binding_secret(&self) -> String {
         format!("{}-binding", self.data())
@@ -146,14 +144,14 @@ impl Names {
         format!("{}-tls", self.data())
     }
 
-    /// The Secret with the authority that the operator keeps for the group.
+    /// The Secret with the CA that the operator manages for the group.
     #[must_use]
     pub fn ca_secret(&self) -> String {
         format!("{}-ca", self.data())
     }
 
-    /// The names by which clients and pods of the cluster reach the group's servers, each in all its
-    /// lengths: of the Services first, then of the pods, then of whoever is in a pod itself.
+    /// All names by which clients reach the group's servers, in every short and fully qualified form: the Services, then
+    /// the pods, then loopback, then external hosts and pod hostnames.
     #[must_use]
     pub fn hosts(&self, namespace: &str) -> Vec<String> {
         let mut endings = vec![
@@ -181,8 +179,8 @@ impl Names {
         services.chain(pods).chain(own).chain(added).collect()
     }
 
-    /// Those of [`Self::hosts`] that no group of another namespace has. By one of them a certificate is known to be
-    /// this group's, although its authority may vouch for others, too.
+    /// The subset of [`Self::hosts`] that no group in another namespace shares. A certificate with one of these names
+    /// belongs to this group, even if its CA also signs certificates for others.
     #[must_use]
     pub fn own_hosts(&self, namespace: &str) -> Vec<String> {
         let services = [self.data(), self.replicas_service(), self.duke()];
@@ -203,7 +201,7 @@ impl Names {
         format!("{}-issued", self.data())
     }
 
-    /// The EndpointSlice of former versions that points to the master.
+    /// The operator's EndpointSlice that points to a new master until Kubernetes' own slices do.
     #[must_use]
     pub fn redis_slice(&self) -> String {
         format!("{}-redis", self.data())
@@ -239,7 +237,7 @@ impl Names {
         format!("pod-{}-{ordinal}", self.pipeline)
     }
 
-    /// The ordinal of a data pod, by its name; `None` when it is none of this Pipeline's.
+    /// The ordinal in a data pod's name. Returns `None` if the pod does not belong to this Pipeline.
     #[must_use]
     pub fn ordinal(&self, pod: &str) -> Option<u16> {
         let digits = pod.strip_prefix(&self.data())?.strip_prefix('-')?;

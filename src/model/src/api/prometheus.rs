@@ -1,7 +1,7 @@
-//! The kinds of Prometheus' operator, as far as ours writes them.
+//! The subset of the Prometheus Operator's resources that this operator writes.
 //!
-//! Fields and meanings are those of <https://prometheus-operator.dev/docs/api-reference/api/>. Items of lists are plain
-//! JSON, so that nothing which somebody writes into one object keeps all others from being read.
+//! The fields are documented at <https://prometheus-operator.dev/docs/api-reference/api/>. List items are untyped JSON, so
+//! that unexpected content in one object cannot make a whole list of objects unreadable.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use kube::CustomResource;

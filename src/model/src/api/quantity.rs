@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 
-/// A size below this many bytes has a mistaken unit.
+/// A size below this many bytes is assumed to have the wrong unit.
 pub(crate) const PLAUSIBLE: u64 = 1 << 20;
 
-/// A size in bytes. Zero means no size to Kubernetes, and yields `None`. A fraction of one byte is still a size.
+/// Parses a size into bytes, rounding a fraction of one byte up to 1. Returns `None` for zero, which Kubernetes treats as unset.
 #[must_use]
 pub fn bytes(quantity: &Quantity) -> Option<u64> {
     let size = milli(&quantity.0).filter(|size| *size > 0)?;
@@ -20,7 +20,7 @@ pub fn memory(resources: Option<&BTreeMap<String, Quantity>>) -> Option<u64> {
     bytes(resources?.get("memory")?)
 }
 
-/// A quantity in thousandths; `None` for what is none or does not fit.
+/// Parses a quantity into thousandths. Returns `None` if it is invalid or overflows.
 #[must_use]
 pub fn milli(text: &str) -> Option<i128> {
     let split = text

@@ -1,4 +1,5 @@
-//! The table of reasons, for both kinds. The planner, events, `docs/conditions.md` and the compatibility test derive from it.
+//! The table of condition and event reasons of Pipelines and sharded Pipelines. The planner, events, `docs/conditions.md`
+//! and the compatibility test are all derived from it.
 //!
 //! A reason that needs action also needs a row in `src/controller/plan/tests/edits/remedies.yaml`, which tests its advice.
 
@@ -25,12 +26,13 @@ pub struct Row {
     pub section: Section,
 }
 
-/// What ends the state. It matters only while a condition that `Ready` needs is False for this reason.
+/// What resolves the state that a reason describes. It matters only while a condition that `Ready` requires is False for
+/// this reason.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Ends {
     /// The operator or the cluster may end it at any moment, so the operator reconciles often.
     Itself,
-    /// A request or another controller ends it. It is no fault, and the operator only polls.
+    /// A request or another controller ends it. It is not a fault, and the operator only polls.
     Externally,
     /// Only a user can end it. The group is `Degraded`, and the operator only polls.
     User,
@@ -38,7 +40,7 @@ pub enum Ends {
     UserOrItself,
 }
 
-/// The event for a condition that gets this reason, or a new message with it.
+/// The event to publish when a condition changes to this reason, or keeps it with a new message.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Event {
     NoEvent,
@@ -47,9 +49,9 @@ pub enum Event {
     WarningIfFalse,
     /// A warning with another reason.
     WarningAs(&'static str),
-    /// Only on an advisory condition, and not for a new message.
+    /// A normal event, published only for an advisory condition, and not repeated when the message changes.
     NormalOnce,
-    /// Only on an advisory condition, and not for a new message.
+    /// A warning, published only for an advisory condition, and not repeated when the message changes.
     WarningOnce,
 }
 
@@ -199,7 +201,7 @@ reasons! {
     UnsupportedFormat: Itself, WarningOnce, "The data has a format that cannot be loaded", MATCH_SOURCE;
     LoadFailed: Itself, WarningOnce, "The servers failed to load the data", MATCH_SOURCE;
 
-    // Least urgent first, after `AsWanted`. `Maintained` shows the greatest of its findings.
+    // In ascending order of urgency, above `AsWanted`. `Maintained` shows the most urgent reason that applies.
     UpdateCompleted: Itself, NormalOnce, "An automatic update is done", Maintenance;
     UpdatePending: Itself, NormalOnce, "An automatic update is waiting", Maintenance;
     Growing: Itself, NormalOnce, "Memory or volumes are [growing](maintenance.md#growth)", Maintenance;

@@ -1,7 +1,7 @@
-//! A Pipeline with every default filled in and every text parsed.
+//! A validated Pipeline, with all defaults applied and all text fields parsed.
 //!
-//! What is rendered and planned is made from this and never from a spec, so later code cannot meet
-//! a bad one. `controller::resolve` is the only maker.
+//! Rendering and planning use these types instead of the spec, so they never see invalid input. Only `controller::resolve`
+//! constructs them.
 
 use std::collections::BTreeMap;
 
@@ -24,20 +24,20 @@ use super::{
     spec::{PullPolicy, auth::Discovery},
 };
 
-/// A Pipeline that can be followed.
+/// A Pipeline whose spec is valid.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Resolved {
     /// The Pipeline's name.
     pub name: String,
     /// Its namespace.
     pub namespace: String,
-    /// Its identity.
+    /// Its UID.
     pub uid: String,
     /// The generation of the object that was resolved.
     pub generation: Option<i64>,
-    /// What the user asked of its pods.
+    /// Hashes of the user's pod settings.
     pub template_hashes: TemplateHashes,
-    /// When the user asked for a restart of all pods, in the user's spelling.
+    /// When the user requested a restart of all pods, exactly as the user wrote it.
     pub restarted_at: Option<String>,
     /// The record of the defaults that the group was created with, unless it is empty.
     pub defaults: Option<String>,
@@ -51,19 +51,19 @@ pub struct Resolved {
     pub default_user_rules: Option<String>,
     /// The logins that only the Dukes accept.
     pub duke_users: Vec<super::DukeUser>,
-    /// The users of applications beside `default`.
+    /// The application users other than `default`.
     pub users: Vec<User>,
-    /// Whether a Secret tells applications how to reach the group.
+    /// Whether the group has a binding Secret with connection details for applications.
     pub binding: bool,
-    /// Further keys of that Secret, with texts in which `$(KEY)` stands for one of its own.
+    /// Additional keys of that Secret. In their values, `$(KEY)` expands to a built-in key.
     pub binding_template: BTreeMap<String, String>,
     /// Whether binding Secrets name the TLS port while both ports are open. `None` keeps their port.
     pub binding_tls: Option<bool>,
     /// The DNS domain of the cluster, if the spec names it.
     pub cluster_domain: Option<String>,
-    /// What Prometheus' operator is told.
+    /// The objects to create for the Prometheus Operator.
     pub monitoring: MonitoringSpec,
-    /// Who may connect to the pods; nothing if the network is left as it is.
+    /// The clients that network policies admit. `None` if the group has no network policies.
     pub network: Option<NetworkAccess>,
     /// Access from outside the cluster.
     pub external: Option<External>,
@@ -71,9 +71,9 @@ pub struct Resolved {
     pub data: Data,
     /// The Dukes.
     pub duke: Duke,
-    /// What may become of writes when their master is lost.
+    /// Which writes survive the loss of the master.
     pub durability: Durability,
-    /// Whom Dukes tell where the master is.
+    /// Whether the Dukes require a password from Sentinel clients.
     pub discovery: Discovery,
     /// Labels and annotations of every object and pod.
     pub inherited: Metadata,
@@ -91,7 +91,7 @@ pub struct Resolved {
     pub follow: super::follow::Request,
     /// The settings of the restore or link pod, while one is needed.
     pub follow_pods: Option<Box<MoverPods>>,
-    /// Its place in a cluster, if it is a shard.
+    /// The shard settings, if the Pipeline is a shard of a cluster.
     pub shard: Option<super::shard::Shard>,
     /// The binding Secrets of users.
     pub bindings: Vec<super::UserBinding>,
@@ -104,11 +104,11 @@ pub struct Resolved {
 /// Where the passwords of ordinary clients come from.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Auth {
-    /// They need none.
+    /// Clients need no password.
     Open,
-    /// One is made, and told in a Secret of ours.
+    /// The operator generates a password and stores it in its own Secret.
     Generated,
-    /// From a Secret of the user's.
+    /// The passwords come from a user-supplied Secret.
     Secret {
         /// The Secret's name.
         name: String,
@@ -117,12 +117,12 @@ pub enum Auth {
     },
 }
 
-/// Who may connect to the pods, beside the group itself.
+/// The peers that network policies admit in addition to the group's own pods.
 #[derive(Clone, Debug, PartialEq)]
 pub struct NetworkAccess {
-    /// The pods of clients, in at least one way.
+    /// The selectors and IP ranges of clients. Never empty.
     pub clients: Vec<NetworkPolicyPeer>,
-    /// Where the operator's pods are.
+    /// The namespace of the operator's pods.
     pub operator_namespace: String,
 }
 
@@ -135,7 +135,7 @@ pub struct Backup {
     pub time_zone: String,
     pub suspend: bool,
     pub(crate) keep_days: u16,
-    /// The age that the newest backup reaches at most while the schedule is kept. `None` if that is unknown.
+    /// The maximum age of the newest backup while backups run on schedule. `None` if that is unknown.
     pub age_max: Option<jiff::SignedDuration>,
     /// The archiver's interval, if there is an archive.
     pub interval_seconds: Option<u16>,
@@ -151,16 +151,16 @@ pub struct MoverPods {
     pub(crate) overrides: PodOverrides,
 }
 
-/// A user of an application.
+/// An application's ACL user.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct User {
-    /// As whom the application logs in.
+    /// The user name.
     pub name: String,
     /// The Secret with its passwords.
     pub secret: String,
     /// The keys with passwords, at least one.
     pub keys: Vec<String>,
-    /// What it may do, as ACL rules with a blank between two.
+    /// Its permissions, as ACL rules separated by spaces.
     pub rights: String,
 }
 
@@ -171,7 +171,7 @@ impl Resolved {
         self.allows_config_get && *access != super::access::ClientAccess::Open
     }
 
-    /// What makes an object go away with its Pipeline.
+    /// The owner reference with which Kubernetes deletes an object together with its Pipeline.
     #[must_use]
     pub fn owner(&self) -> OwnerReference {
         OwnerReference {
@@ -185,45 +185,45 @@ impl Resolved {
     }
 }
 
-/// What a user asked of pods, as hashes: a pod template stays in force while they stay the same.
+/// Hashes of the user's pod settings. A pod template stays in use as long as its hash is unchanged.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct TemplateHashes {
-    /// Of the data pods.
+    /// The hash for the data pods.
     pub data: String,
-    /// Of the Dukes.
+    /// The hash for the Dukes.
     pub duke: String,
 }
 
 /// The data pods, resolved.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Data {
-    /// How many there are, at least one.
+    /// The number of data pods, at least one.
     pub replicas: u16,
     /// What runs in the server's container.
     pub container: Container,
     /// The custom directives, in the order in which they were written.
     pub custom: Vec<Directive>,
-    /// How `maxmemory` is derived, if the spec says so.
+    /// How `maxmemory` is derived, if the spec configures it.
     pub memory: Option<super::MemorySpec>,
     /// The exporter's container, when there is one.
     pub exporter: Option<Exporter>,
-    /// Whether its servers and Dukes speak TLS.
+    /// Whether the servers and Dukes use TLS.
     pub speaks_tls: bool,
-    /// The image of the agent beside the server.
+    /// The image that contains the agent.
     pub agent_image: String,
-    /// Of the container that brings the agent's program, if the spec names any.
+    /// Resources of the container that installs the agent, if the spec sets any.
     pub installer_resources: Option<ResourceRequirements>,
     /// The ConfigMap with the shutdown script.
     pub shutdown: Option<String>,
     /// How long a pod may take to stop, in seconds.
     pub grace_period: i64,
-    /// Where the data lies.
+    /// Storage for the data directory.
     pub storage: Storage,
     /// Where the pods may run.
     pub placement: Placement,
-    /// The server image while the spec names none.
+    /// The server image to use while the spec names none.
     pub default_image: String,
-    /// Directories whose modules the agent has the server load.
+    /// Directories with modules that the agent passes to the server to load.
     pub module_folders: &'static [&'static str],
     /// What is merged over the generated pod template.
     pub overrides: PodOverrides,
@@ -232,8 +232,8 @@ pub struct Data {
 }
 
 impl Data {
-    /// The custom directives that a running server takes and the [save points](Self::save_points), each once, with its whole
-    /// value: what to `CONFIG SET`.
+    /// The values to apply with `CONFIG SET`: the custom directives that need no restart, and the [save
+    /// points](Self::save_points). Repeated lines are combined into one value.
     #[must_use]
     pub fn live(&self) -> BTreeMap<String, String> {
         let mut live = BTreeMap::<String, String>::new();
@@ -246,7 +246,7 @@ impl Data {
         } in custom.filter(|it| !directive::needs_restart(&it.name))
         {
             match live.get_mut(name) {
-                // As in a file, where `save ""` forgets the lines before it.
+                // As in a configuration file, `save ""` discards the lines before it.
                 Some(present)
                     if directive::value::CUMULATIVE.contains(&name.as_str())
                         && !present.is_empty()
@@ -269,8 +269,8 @@ impl Data {
         live
     }
 
-    /// The value of `save` where periodic snapshots would protect nothing: beside an AOF, and for a cache without a PVC.
-    /// `None` if the spec or the container's command may decide it.
+    /// The value of `save` for groups in which periodic snapshots would protect nothing: those with an AOF, and caches
+    /// without a PVC. Returns `None` for other groups, and if the spec or the container's command may set the value.
     #[must_use]
     pub fn save_points(&self) -> Option<&'static str> {
         let last = |name: &str| {
@@ -290,8 +290,7 @@ impl Data {
         (is_cache && matches!(self.storage, Storage::EmptyDir(_))).then_some("")
     }
 
-    /// Whether a server that is stopped in order finds its data again: it has a volume of its own,
-    /// and writes its data there.
+    /// Whether a server's data survives a clean shutdown. That requires a PVC, and either an AOF or a snapshot at shutdown.
     #[must_use]
     pub fn persists(&self) -> bool {
         let has_volume = matches!(self.storage, Storage::Claim(_));
@@ -306,17 +305,17 @@ impl Data {
 /// The Dukes, resolved.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Duke {
-    /// How many there are. A group of one pod may have none.
+    /// The number of Dukes. A group of one pod may have none.
     pub replicas: u16,
-    /// How many must find the master down.
+    /// How many Dukes must consider the master down to start a failover.
     pub quorum: u16,
     /// What runs in a Duke's container.
     pub container: Container,
-    /// Whether it tells its metrics on a port.
+    /// Whether a Duke serves metrics on a port.
     pub tells_metrics: bool,
-    /// The exporter beside it.
+    /// The exporter sidecar, if there is one.
     pub exporter: Option<Exporter>,
-    /// What `SENTINEL SET` takes, by option, whole: defaults and custom settings.
+    /// All `SENTINEL SET` options by name: the defaults, overridden by the custom settings.
     pub settings: BTreeMap<&'static str, u64>,
     /// Where the pods may run.
     pub placement: Placement,
@@ -363,12 +362,12 @@ pub struct Exporter {
     pub env: Vec<EnvVar>,
 }
 
-/// Where the data of a pod lies.
+/// Storage for a pod's data directory.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Storage {
-    /// In a directory that goes with the pod.
+    /// An `emptyDir` volume, which is deleted with the pod.
     EmptyDir(EmptyDirVolumeSource),
-    /// On a volume of the pod's own.
+    /// One PVC per pod.
     Claim(Box<Claim>),
 }
 
@@ -377,11 +376,11 @@ pub enum Storage {
 pub struct Claim {
     /// The volume's name.
     pub name: String,
-    /// The claims' labels, without ours.
+    /// The PVCs' labels, without those that the operator adds.
     pub labels: BTreeMap<String, String>,
     /// The claims' annotations.
     pub annotations: BTreeMap<String, String>,
-    /// What is claimed.
+    /// The PVC spec.
     pub spec: PersistentVolumeClaimSpec,
     /// Whether the volumes outlive the Pipeline.
     pub keep: bool,
@@ -390,11 +389,11 @@ pub struct Claim {
 /// Where pods may run.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Placement {
-    /// Which nodes are fit.
+    /// Node affinity.
     pub node_affinity: Option<NodeAffinity>,
-    /// What to be near to.
+    /// Pod affinity.
     pub pod_affinity: Option<PodAffinity>,
-    /// What to be far from, instead of our preference for nodes without a pod of the same kind.
+    /// Pod anti-affinity. It replaces the default preference for separate nodes.
     pub pod_anti_affinity: Option<PodAntiAffinity>,
     /// Whether two pods of the same kind may never share a node.
     pub hard_anti_affinity: bool,
@@ -402,10 +401,10 @@ pub struct Placement {
     pub tolerations: Vec<Toleration>,
 }
 
-/// What a group of so many data pods promises whose spec does not say.
+/// The durability class of a group with this many data pods, if its spec sets none.
 #[must_use]
 pub fn default_durability(pods: u16) -> Durability {
-    /// From so many data pods on a group may refuse writes when it is cut off: a replica can be spared then.
+    /// The number of data pods from which a partitioned master is fenced by default, because the group can then spare a replica.
     const BOUNDED_FROM: u16 = 3;
     if pods >= BOUNDED_FROM {
         Durability::Bounded

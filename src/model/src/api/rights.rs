@@ -1,16 +1,15 @@
-//! What applications may do at data servers, as ACL rules: the bounds that hold for all of them, and
-//! how a rule may be spelled. Pure.
+//! The ACL restrictions that apply to every application user, and the syntax of the rules that a spec may contain. No I/O.
 //!
-//! Servers apply rules from left to right, so the bounds stand behind whatever a user is granted.
+//! Servers apply rules from left to right, so the restrictions are appended after a user's grants and always override them.
 
 pub use self::confinement::with_listings;
 pub(crate) use self::confinement::{confined, lists_keys};
 
 mod confinement;
 
-/// Commands with which an application could take a group over, and what each of them does.
+/// Commands with which an application could take over a group, each with a description of the risk.
 ///
-/// No user of an application has them, except `CONFIG GET` with `spec.auth.allowConfigGet`.
+/// They are denied to every application user, except for `CONFIG GET` with `spec.auth.allowConfigGet`.
 pub const DENIED: [(&str, &str); 15] = [
     ("acl", "changes users and reveals password hashes"),
     ("client|kill", "closes the group's internal connections"),
@@ -38,7 +37,8 @@ pub const DENIED: [(&str, &str); 15] = [
     ("sync", "reads all data regardless of key permissions"),
 ];
 
-/// What a standby needs of its source: the stream, the topology, and the settings that are published as user names.
+/// The commands that a standby runs on its source to read the replication stream, the topology, and the settings that are
+/// published as user names.
 pub(crate) const REPLICATION: &str = "+psync +replconf +info +ping +role +acl|users";
 
 /// The categories of `CONFIG GET` and `ACL USERS`.
@@ -58,12 +58,12 @@ pub(crate) const CLUSTER_CLIENT: &str = "+asking +readonly +readwrite +cluster|h
     +cluster|keyslot +cluster|myid +cluster|myshardid +cluster|nodes +cluster|replicas +cluster|shards \
     +cluster|slaves +cluster|slots";
 
-/// Users that are the group's own, or that `spec.auth` itself speaks for.
+/// User names that `spec.auth.users` may not contain: the system users, and those that `spec.auth` itself configures.
 pub const RESERVED_USERS: [&str; 8] = [
     "agent", "client", "default", "duke", "exporter", "operator", "peer", "replica",
 ];
 
-/// Rules without an argument that grant or take away keys, channels and commands.
+/// Rules without an argument that grant or revoke access to keys, channels and commands.
 pub const PLAIN_RULES: [&str; 6] = [
     "allchannels",
     "allcommands",
@@ -73,16 +73,16 @@ pub const PLAIN_RULES: [&str; 6] = [
     "resetkeys",
 ];
 
-/// What is wrong when a user's rights are said in no way or in two, and what to do.
+/// The validation message for a user with no permissions, or with both typed and raw permissions.
 pub const ONE_KIND: &str = "set either commands.allow (with keys and channels) or permissions; a \
     user has no permissions by default";
 
-/// The rules that stand behind those of every application's user.
+/// The rules that are appended to those of every application user.
 #[must_use]
 pub fn bounds() -> String {
     let denied = DENIED.iter().map(|(command, _)| format!("-{command}"));
     let mut rules: Vec<String> = denied.collect();
-    // Whoever is logged in may ask who that is.
+    // Every authenticated client may ask for its own user name.
     rules.push("+acl|whoami".to_owned());
     rules.join(" ")
 }
@@ -106,7 +106,7 @@ pub(crate) fn without_backup(rules: &str, image: &str) -> String {
     rules.collect::<Vec<_>>().join(" ")
 }
 
-/// Whether `rules` leave a user a command that is in these `categories`, separated by blanks. Selectors are ignored.
+/// Whether `rules` allow `command`, which belongs to the space-separated `categories`. Selectors are ignored.
 pub(crate) fn allows(rules: &str, command: &str, categories: &str) -> bool {
     let covers = |name: &str| {
         let is = |other: &str| name.trim_start_matches('@').eq_ignore_ascii_case(other);
@@ -130,7 +130,7 @@ fn command_rule(rule: &str) -> Option<(bool, &str)> {
     }
 }
 
-/// The command of a subcommand.
+/// The parent command of a subcommand, such as `client` for `client|list`.
 fn container(command: &str) -> &str {
     command.split_once('|').map_or(command, |(it, _)| it)
 }
@@ -143,7 +143,7 @@ pub fn denied(command: &str) -> Option<(&'static str, &'static str)> {
     all.find(|(denied, _)| *denied == command || *denied == container(&command))
 }
 
-/// Whether a text can stand behind `+` or `-`: a command, a subcommand or a category.
+/// Whether `text` is valid after `+` or `-`: a command, a subcommand or a category.
 #[must_use]
 pub fn is_command(text: &str) -> bool {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_.".contains(c);
@@ -155,13 +155,13 @@ pub fn is_command(text: &str) -> bool {
     is_word(command) && is_word(subcommand)
 }
 
-/// Whether a text can be a pattern of keys or channels: ACL files separate rules by blanks.
+/// Whether `text` is a valid key or channel pattern. It must not contain whitespace, which separates rules in ACL files.
 #[must_use]
 pub fn is_pattern(text: &str) -> bool {
     !text.is_empty() && !text.contains(|c: char| c.is_whitespace() || c.is_control())
 }
 
-/// Whether a rule only says which commands, keys and channels a user may use.
+/// Whether a rule only controls access to commands, keys and channels.
 #[must_use]
 pub fn is_rule(text: &str) -> bool {
     if let Some(command) = text.strip_prefix(['+', '-']) {

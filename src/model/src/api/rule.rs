@@ -1,7 +1,7 @@
-//! What the API server checks of a Pipeline by itself, in its expression language (CEL).
+//! The CEL validation rules with which the API server checks a Pipeline.
 //!
-//! Every message names the field and the remedy. The operator checks everything here again, and
-//! more, when it resolves a spec: an object may have been stored before a rule existed.
+//! Every message names the field and the remedy. The operator repeats these checks, and adds others, when it resolves a
+//! spec, because an object may have been stored before a rule existed.
 
 use kube::core::{Message, Rule};
 
@@ -16,19 +16,19 @@ pub mod shard;
 pub(crate) mod storage;
 pub mod user;
 
-/// The most data pods of a Pipeline.
+/// The maximum number of data pods.
 pub const DATA_REPLICAS_MAX: i32 = 64;
-/// The most Dukes of a Pipeline. Each further one makes an election slower and none safer.
+/// The maximum number of Dukes. More would make elections slower but not safer.
 pub const DUKE_REPLICAS_MAX: i32 = 9;
-/// The longest a pod may take to stop, in seconds.
+/// The maximum termination grace period, in seconds.
 pub const GRACE_PERIOD_MAX: i64 = 3600;
 
-/// A rule of the whole object that speaks of its name: refusals name the field.
+/// A root-level rule whose failures are reported on `metadata.name`.
 fn of_name(rule: impl Into<String>) -> Rule {
     Rule::new(rule).field_path(".metadata.name")
 }
 
-/// A name short enough for everything made from it.
+/// Limits the name's length, so that all derived names are valid.
 #[must_use]
 pub fn name_length() -> Rule {
     of_name(format!("self.metadata.name.size() <= {NAME_MAX}")).message(Message::Message(format!(
@@ -37,7 +37,7 @@ pub fn name_length() -> Rule {
     )))
 }
 
-/// A name that can be part of a Service's.
+/// Requires a name that is valid within a Service name.
 #[must_use]
 pub fn name_shape() -> Rule {
     of_name("self.metadata.name.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')").message(
@@ -46,7 +46,7 @@ pub fn name_shape() -> Rule {
     )
 }
 
-/// A name that leads to no object of another Pipeline.
+/// Rejects names whose objects could collide with those of another Pipeline.
 #[must_use]
 pub fn name_ending() -> Rule {
     let test = RESERVED_ENDINGS.map(|ending| format!("!self.metadata.name.endsWith('{ending}')"));
@@ -56,14 +56,14 @@ pub fn name_ending() -> Rule {
     )))
 }
 
-/// A Secret with a name, and at least one key to look for.
+/// Requires a Secret name and at least one key.
 #[must_use]
 pub fn password_secret() -> Rule {
     Rule::new("self.name.size() > 0 && self.keys.size() > 0")
         .message("name and keys must not be empty; omit keys to use 'password'")
 }
 
-/// A sensible number of data pods.
+/// Limits the number of data pods.
 #[must_use]
 pub fn data_replicas() -> Rule {
     Rule::new(format!("self >= 1 && self <= {DATA_REPLICAS_MAX}")).message(Message::Message(
@@ -71,17 +71,17 @@ pub fn data_replicas() -> Rule {
     ))
 }
 
-/// A certificate from one source.
+/// Allows only one source for the certificate.
 #[must_use]
 pub fn one_certificate() -> Rule {
     Rule::new("!has(self.secretName) || !has(self.issuerRef)")
         .message(Message::Message(format!("spec.tls: {TWO_CERTIFICATES}")))
 }
 
-/// What is wrong with two sources of one certificate, and what to do.
+/// The validation message for a spec with two certificate sources.
 pub const TWO_CERTIFICATES: &str = "secretName and issuerRef are mutually exclusive; remove one";
 
-/// Somebody confirms the master's writes.
+/// Requires a replica in the `Acked` classes, to confirm the master's writes.
 #[must_use]
 pub fn confirming_replicas() -> Rule {
     Rule::new(
@@ -103,11 +103,11 @@ pub(crate) fn password_or_none() -> Rule {
         .message(PASSWORD_OR_NONE)
 }
 
-/// What is wrong with confirmed writes of a single data pod, and what to do.
+/// The validation message for an `Acked` class with a single data pod.
 pub const NO_CONFIRMATION: &str = "needs a replica to acknowledge writes; set \
     spec.pipeline.replicas to 2 or more, or choose Async";
 
-/// One pod can restart while another replica confirms writes.
+/// Requires three data pods for `Synchronous`, so that one can restart while another replica confirms writes.
 pub(crate) fn synchronous_replicas() -> Rule {
     Rule::new(
         "!has(self.spec.durability) || self.spec.durability != 'Synchronous' || \
@@ -123,7 +123,7 @@ pub(crate) fn synchronous_replicas() -> Rule {
 pub(crate) const TOO_FEW_FOR_SYNCHRONOUS: &str = "Synchronous needs three data pods, because with two every \
     restart stops all replies; set spec.pipeline.replicas to 3 or more, or choose Acked";
 
-/// A sensible number of Dukes.
+/// Limits the number of Dukes, and rejects two.
 #[must_use]
 pub fn duke_replicas() -> Rule {
     Rule::new(format!(
@@ -135,7 +135,7 @@ pub fn duke_replicas() -> Rule {
     )))
 }
 
-/// Only a single data pod can do without Dukes.
+/// Requires Dukes unless there is only one data pod.
 pub(crate) fn dukes_for_replicas() -> Rule {
     Rule::new(
         "self.?spec.?duke.?replicas.orValue(3) > 0 || self.?spec.?pipeline.?replicas.orValue(3) == 1",
@@ -149,7 +149,7 @@ pub(crate) fn dukes_for_replicas() -> Rule {
 pub(crate) const ONLY_ONE_POD: &str = "several data pods need Dukes to elect their master; set spec.duke.replicas to 3, \
     or spec.pipeline.replicas to 1";
 
-/// A quorum that can be reached.
+/// Requires a quorum between 1 and the number of Dukes.
 #[must_use]
 pub fn quorum() -> Rule {
     Rule::new("!has(self.quorum) || (self.quorum >= 1 && self.quorum <= self.replicas)").message(
@@ -157,7 +157,7 @@ pub fn quorum() -> Rule {
     )
 }
 
-/// A grace period that ends.
+/// Limits the termination grace period.
 #[must_use]
 pub fn grace_period() -> Rule {
     Rule::new(format!("self >= 1 && self <= {GRACE_PERIOD_MAX}")).message(Message::Message(
@@ -168,7 +168,7 @@ pub fn grace_period() -> Rule {
     ))
 }
 
-/// Clients are selected by something.
+/// Requires a pod or namespace selector for each network policy client.
 #[must_use]
 pub fn client_pods() -> Rule {
     Rule::new("has(self.podSelector) || has(self.namespaceSelector)").message(Message::Message(
@@ -176,10 +176,10 @@ pub fn client_pods() -> Rule {
     ))
 }
 
-/// What is wrong with clients that are selected by nothing, and what to do.
+/// The validation message for a client without a selector.
 pub const NO_SELECTOR: &str = "each item needs podSelector or namespaceSelector; {} selects all";
 
-/// One kind of storage.
+/// Allows only one kind of storage.
 #[must_use]
 pub fn one_storage() -> Rule {
     Rule::new("!(has(self.emptyDir) && has(self.persistentVolumeClaim))").message(
@@ -188,7 +188,7 @@ pub fn one_storage() -> Rule {
     )
 }
 
-/// A claim says how much it claims.
+/// Requires a size in a claim template.
 #[must_use]
 pub fn claim_size() -> Rule {
     Rule::new(
@@ -201,7 +201,7 @@ pub fn claim_size() -> Rule {
     )
 }
 
-/// Custom lines begin with a directive (or are empty, or comments) and are one line each.
+/// Requires each custom configuration item to be one line: a directive, a comment or empty.
 #[must_use]
 pub fn line_shape(section: &str) -> Rule {
     Rule::new(
@@ -213,7 +213,7 @@ pub fn line_shape(section: &str) -> Rule {
     )))
 }
 
-/// Custom lines of a Duke make settings that it takes.
+/// Allows only supported options in the Dukes' custom configuration.
 #[must_use]
 pub fn duke_directives() -> Rule {
     let names: Vec<&str> = DUKE_SETTINGS.iter().map(|(name, _)| *name).collect();

@@ -15,7 +15,7 @@ pub(crate) struct Schedule {
     days: BTreeSet<i8>,
     months: BTreeSet<i8>,
     weekdays: BTreeSet<i8>,
-    /// If both kinds of day are restricted, either one suffices.
+    /// Whether both the day of the month and the weekday must match. As in cron, either one suffices if both are restricted.
     needs_both: bool,
     /// A number of days in which the schedule runs twice, if it runs at all.
     horizon: usize,
@@ -49,7 +49,7 @@ impl Schedule {
             months: values(months, 1..=12, MONTHS)?,
             weekdays: values(weekdays, 0..=6, WEEKDAYS)?,
             needs_both: is_any(days) || is_any(weekdays),
-            // Nine years have two leap days.
+            // Any nine years contain two leap days.
             horizon: if is_weekly { 15 } else { 9 * 366 },
         })
     }

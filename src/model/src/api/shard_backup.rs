@@ -69,7 +69,7 @@ pub enum RestoreStage {
     Copying,
     /// Every shard has its data, and promotes a server.
     Promoting,
-    /// The cluster is on its own.
+    /// The restore is finished, and the cluster no longer depends on the store.
     Done,
 }
 

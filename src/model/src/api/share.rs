@@ -1,10 +1,12 @@
-//! The default share of a memory limit that a server's data gets, and the limit that a dataset needs. Sizes are in bytes.
+//! Computes the default `maxmemory` for a container's memory limit, and the limit that a dataset needs. Sizes are in bytes.
+//!
+//! A server is "paced" if its agent delays writes during forks. That bounds copy-on-write, so more of the limit can hold data.
 
 const MIB: u64 = 1 << 20;
-/// What a paced server keeps free of data besides an eighth of its limit: the server's and the agent's own memory, and the
-/// least with which a fork advances.
+/// The memory that a paced server reserves in addition to an eighth of its limit. It covers the server's and the agent's
+/// own use, and the minimum that a fork needs to make progress.
 const RESERVE_FIXED: u64 = 46 * MIB;
-/// The smallest limit that is advised, and the step between two.
+/// The smallest recommended limit. Larger ones are multiples of it.
 const STEP: u64 = 256 * MIB;
 
 /// `maxmemory` for a server that may use `usable` bytes, and whose agent delays writes during forks.
@@ -20,7 +22,7 @@ pub fn max_memory(limit: u64, is_paced: bool) -> u64 {
     (limit / 2).max(if is_paced { paced(limit) } else { 0 })
 }
 
-/// The smallest advised limit whose default `maxmemory` holds `bytes` beside the replication backlog.
+/// The smallest recommended limit whose default `maxmemory` holds `bytes` plus the replication backlog.
 #[must_use]
 pub fn limit_holding(bytes: u64, is_paced: bool) -> u64 {
     let mut limit = bytes.max(1).next_multiple_of(STEP);
@@ -30,7 +32,7 @@ pub fn limit_holding(bytes: u64, is_paced: bool) -> u64 {
     limit
 }
 
-/// The limit to set for a store's dataset, which then stays below the first warning with room to grow.
+/// The recommended limit for a dataset that cannot be evicted. It leaves room to grow before the first memory warning.
 #[must_use]
 pub fn limit_for(dataset: u64, is_paced: bool) -> u64 {
     limit_holding(dataset + dataset / 4, is_paced)

@@ -17,7 +17,7 @@ pub struct Slots {
     ranges: Vec<(u16, u16)>,
 }
 
-/// Text that is no slot or range of slots.
+/// The error for text that is neither a slot nor a range of slots.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 #[error("{0:?} is not a slot or an ascending range of slots between 0 and 16383")]
 pub struct InvalidSlots(String);

@@ -1,8 +1,8 @@
-//! The parts of a Pipeline's spec.
+//! The types that make up a Pipeline's spec.
 //!
-//! Every field has a default, so that `spec: {}` is a whole Pipeline. Defaults that may change with
-//! the operator's version (images, resources) are not written into the schema: they would stick to
-//! stored objects. Checks that need one field stand beside it; their texts are in [`rule`](super::rule).
+//! Every field has a default, so `spec: {}` is a complete Pipeline. Defaults that may change with the operator's version,
+//! such as images and resources, are not in the schema, because the API server would persist them in stored objects.
+//! Validation rules for a single field are attached to that field and defined in [`rule`](super::rule).
 
 use k8s_openapi::api::core::v1::{EnvVar, ResourceRequirements};
 use schemars::JsonSchema;
@@ -55,14 +55,14 @@ pub enum Durability {
 }
 
 impl Durability {
-    /// Whether clients rely on writes that were confirmed to them.
+    /// Whether the class promises to keep writes that replicas have confirmed.
     #[must_use]
     pub fn is_confirmed(self) -> bool {
         matches!(self, Self::Acked | Self::AckedDurable | Self::Synchronous)
     }
 
-    /// How many of so many data pods have to be heard so that no write is lost that clients had confirmed: all but half of
-    /// them, rounded down. 0 where nobody relies on that.
+    /// How many of `pods` data pods must respond so that at least one has every confirmed write: half of them, rounded up.
+    /// Returns 0 for classes without that promise.
     #[must_use]
     pub fn witnesses(self, pods: usize) -> usize {
         if self.is_confirmed() {
@@ -72,7 +72,7 @@ impl Durability {
         }
     }
 
-    /// What becomes of writes at a master that is cut off.
+    /// The Duke setting that decides whether a partitioned master keeps accepting writes.
     #[must_use]
     pub fn when_cut_off(self) -> duke_core::settings::Durability {
         match self {
@@ -133,7 +133,7 @@ pub enum PullPolicy {
 }
 
 impl PullPolicy {
-    /// The word in a pod's specification.
+    /// The value of `imagePullPolicy` in a pod spec.
     #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
@@ -152,8 +152,8 @@ fn yes() -> bool {
     true
 }
 
-/// Reads `null` as `{}`. That is what server-side apply leaves of an object that a manifest still has, but without the
-/// fields it had before, and `{}` asks for protection.
+/// Reads `null` as `{}`. Server-side apply leaves `null` when a manifest keeps an object but drops all of its fields.
+/// Reading that as absent would turn off the protection that `{}` enables.
 pub(super) fn null_is_empty<'de, D, T>(deserializer: D) -> Result<Option<T>, D::Error>
 where
     D: Deserializer<'de>,

@@ -1,7 +1,7 @@
-//! What the operator answers in a Pipeline's status.
+//! The status that the operator reports for a Pipeline.
 //!
-//! Facts that it observed, never orders to itself, with one exception: [`PipelineStatus::seed_generation`]
-//! is raised before a group is seeded, so that of two operators only one can.
+//! The status records observations, not instructions to the operator. The exception is [`PipelineStatus::seed_generation`],
+//! which is incremented before a bootstrap so that only one of two concurrent operators can perform it.
 
 use std::time::Duration;
 
@@ -29,13 +29,14 @@ mod follow;
 pub(super) mod truth;
 mod workload;
 
-/// How many changes of master a status keeps.
+/// The number of master changes that a status keeps.
 const FAILOVERS_MAX: usize = 10;
 
 /// The observed state of a Pipeline.
 #[derive(Clone, Debug, Default, Deserialize, KubeSchema, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
-// The operator alone writes it, and whole. The API server would note an owner for each field, and go through them all at each write.
+// Only the operator writes the status, always as a whole. Without `atomic`, the API server would track an owner for each
+// field and process them all on every write.
 #[schemars(extend("x-kubernetes-map-type" = "atomic"))]
 pub struct PipelineStatus {
     /// The `metadata.generation` that this status describes.
@@ -247,7 +248,7 @@ pub struct PipelineStatus {
     pub unknown: Map<String, Value>,
 }
 
-/// Earlier versions of the operator wrote the text of a column where there is a number now.
+/// Reads anything but a number as absent, because earlier operator versions stored column text in these fields.
 fn number_or_nothing<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<i32>, D::Error> {
     let written = Value::deserialize(deserializer)?;
     Ok(written.as_i64().and_then(|number| number.try_into().ok()))
@@ -262,7 +263,7 @@ impl PipelineStatus {
             && self.defaults == other.defaults
     }
 
-    /// Adds the newest change of master, and forgets the oldest when there are too many.
+    /// Records the newest master change, and drops the oldest when the list is full.
     pub fn add_failover(&mut self, failover: Failover) {
         self.failovers.insert(0, failover);
         self.failovers.truncate(FAILOVERS_MAX);
@@ -437,7 +438,7 @@ pub struct Timings {
 }
 
 impl Timings {
-    /// The parts that there were, by the names of their fields.
+    /// The stages that occurred, each with its field name and duration.
     pub fn stages(&self) -> impl Iterator<Item = (&'static str, Duration)> {
         let stages = [
             ("detection", self.detection),
@@ -451,29 +452,29 @@ impl Timings {
         stages.filter_map(move |(name, ms)| Some((name, took(ms?))))
     }
 
-    /// All parts together.
+    /// The total duration of all stages.
     #[must_use]
     pub fn total(&self) -> Duration {
         self.stages().map(|(_, took)| took).sum()
     }
 }
 
-/// What a change of master came from.
+/// The cause of a master change.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub enum FailoverKind {
-    /// The Dukes had lost the master.
+    /// A failover: the Dukes considered the master down.
     Outage,
-    /// The master lived, and was moved because a person, the operator or the end of its pod asked for it.
+    /// A switchover from a running master, requested by a user, by the operator or because its pod was terminating.
     Order,
-    /// No majority of Dukes could elect, and the operator gave the group a master.
+    /// A bootstrap: no majority of Dukes could hold an election, so the operator selected the master.
     Seeding,
-    /// The operator saw nothing that tells, as after a time without one; or a word of a newer operator.
+    /// The operator did not observe the cause, for example because it was not running. Also any value written by a newer operator.
     #[serde(other)]
     Unknown,
 }
 
 impl FailoverKind {
-    /// The word in the status.
+    /// The value in the status.
     #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
@@ -485,21 +486,21 @@ impl FailoverKind {
     }
 }
 
-/// The state of a Pipeline in a word, worst first.
+/// A one-word summary of a Pipeline's state, worst first.
 #[derive(Clone, Copy, Debug, Default, Deserialize, Eq, Ord, PartialEq, PartialOrd, Serialize)]
 pub enum Phase {
-    /// The spec cannot be followed; the condition `SpecAccepted` says why.
+    /// The spec is invalid. The condition `SpecAccepted` gives the reason.
     Invalid,
-    /// It was not ready since it was made.
+    /// The group has not been ready since its creation.
     #[default]
     Pending,
     /// There is no master now; the Dukes are replacing it.
     FailingOver,
-    /// Something is not as wanted that no ordinary change of pods or settings explains, or data was lost.
+    /// There is a fault that no routine change of pods or settings explains, or data was lost.
     Degraded,
-    /// Pods are being replaced or their number changed, or the master was just moved by order, and nothing stands in the way.
+    /// A rolling update, scaling or a requested switchover is under way, and nothing blocks it.
     Updating,
-    /// Everything is as wanted.
+    /// The group is in its desired state.
     Ready,
     /// It is being deleted.
     Deleting,
@@ -509,13 +510,13 @@ pub enum Phase {
     Hibernating,
     /// No pod runs, and the volumes are kept.
     Hibernated,
-    /// A word of a newer operator.
+    /// A value written by a newer operator.
     #[serde(other)]
     Unknown,
 }
 
 impl Phase {
-    /// The word in the status.
+    /// The value in the status.
     #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {

@@ -1,32 +1,32 @@
-//! One line of a custom configuration, read as the servers read it.
+//! Parses one line of a custom configuration by the servers' own rules.
 //!
-//! Words are split at blanks; double quotes hold escapes, single quotes hold only `\'`. What a
-//! server would not read is refused here, before it stands in a file that a server starts with.
-//! Directives have their present names: servers take `slave` for `replica` in them, and answer for either.
+//! Words are split at whitespace. Double quotes allow escape sequences, and single quotes allow only `\'`. A line that a
+//! server could not parse is rejected here, before it reaches a file that a server starts with. Old directive names are
+//! converted to current ones, such as `slave-*` to `replica-*`, because servers treat them as aliases.
 
 /// A directive with its value.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Directive {
     /// Its name in lower case.
     pub name: String,
-    /// Its values, unquoted and joined by blanks: what `CONFIG SET` takes.
+    /// Its values, unquoted and joined by spaces, as `CONFIG SET` takes them.
     pub value: String,
-    /// How many values these are. A file is read strictly: a server does not start with two where one is due.
+    /// The number of values. A server fails to start if its file has two values where one is expected.
     pub count: usize,
-    /// The line as it was written, without blanks around it.
+    /// The line as it was written, without surrounding whitespace.
     pub line: String,
 }
 
-/// Why a line is no directive.
+/// Why a line is not a valid directive.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum LineError {
-    /// It holds a line break or another character that no line of a file can hold.
+    /// It contains a line break or a NUL byte.
     #[error("contains a line break or NUL byte; write one directive per item")]
     Breaks,
     /// It does not begin with a plain name.
     #[error("must start with an unquoted directive name")]
     Nameless,
-    /// A quote is not closed, or something follows a closing quote at once.
+    /// A quote is not closed, or a closing quote is not followed by whitespace.
     #[error("has unbalanced quotes; close each quote and follow it with a space")]
     Quotes,
     /// The directive has no value.
@@ -34,10 +34,10 @@ pub enum LineError {
     Valueless,
 }
 
-/// Reads a line; `None` for an empty one and for a comment.
+/// Parses a line. Returns `None` for an empty line or a comment.
 ///
 /// # Errors
-/// When a server could not read the line.
+/// If a server could not parse the line.
 pub fn parse(line: &str) -> Result<Option<Directive>, LineError> {
     if line.contains(['\n', '\r', '\0']) {
         return Err(LineError::Breaks);
@@ -63,12 +63,12 @@ pub fn parse(line: &str) -> Result<Option<Directive>, LineError> {
     }))
 }
 
-/// What servers split words at. They know no blanks beyond ASCII.
+/// Whether servers split words at this character. They recognise only ASCII whitespace.
 fn is_blank(character: char) -> bool {
     character.is_ascii_whitespace() || character == '\u{b}'
 }
 
-/// The name that replaced an old one.
+/// Converts a legacy directive name to its current form.
 fn present_name(name: &str) -> String {
     if name == "lua-time-limit" {
         return "busy-reply-threshold".to_owned();
@@ -93,7 +93,7 @@ fn words(text: &str) -> Result<Vec<String>, LineError> {
     Ok(words)
 }
 
-/// Takes the first word off a text that begins with one.
+/// Splits the first word off `text`, which must not start with whitespace.
 fn word(text: &str) -> Result<(String, &str), LineError> {
     let mut word = String::new();
     let mut quote: Option<char> = None;

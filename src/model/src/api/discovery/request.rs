@@ -1,4 +1,4 @@
-//! The hostnames that a spec asks for.
+//! Derives from a spec which hostnames the group should announce to clients.
 
 use crate::api::{Pipeline, PipelineSpec, names::Names};
 
@@ -16,7 +16,7 @@ pub fn domains(spec: &PipelineSpec, namespace: &str) -> Vec<String> {
 /// A Pipeline's request for hostnames.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Request {
-    /// What follows a Service's name.
+    /// The DNS suffix after a Service's name.
     pub domain: String,
     /// Whether only the user can add names to the certificate.
     pub has_own_certificate: bool,
@@ -25,7 +25,7 @@ pub struct Request {
 }
 
 impl Request {
-    /// What the spec asks for, if it has `discovery`.
+    /// The request in a Pipeline's spec. Returns `None` unless it announces hostnames or is an externally exposed shard.
     #[must_use]
     pub fn of(pipeline: &Pipeline) -> Option<Self> {
         let (meta, spec) = (&pipeline.metadata, &pipeline.spec);

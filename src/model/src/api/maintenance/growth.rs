@@ -1,4 +1,4 @@
-//! `spec.maintenance.growTo`. Pure.
+//! The type of `spec.maintenance.growTo`, which bounds the automatic growth of memory and volumes.
 
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use schemars::JsonSchema;
@@ -18,7 +18,7 @@ pub struct GrowTo {
     pub storage: Option<String>,
 }
 
-/// The bytes of a bound or a grown size.
+/// Parses a growth limit or a grown size into bytes.
 #[must_use]
 pub fn bytes(size: Option<&String>) -> Option<u64> {
     quantity::bytes(&Quantity(size?.clone()))

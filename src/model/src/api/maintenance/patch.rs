@@ -1,4 +1,4 @@
-//! Decides which images are patch releases of another. Pure.
+//! Decides from image tags whether one image is a patch release of another, for automatic updates. No I/O.
 
 /// An image whose tag is a version of two or three numbers, such as `7.2` or `7.2.16-alpine`.
 struct Release<'a> {

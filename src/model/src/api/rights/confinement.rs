@@ -1,8 +1,8 @@
-//! Keeps categories from giving a user with key patterns the commands that ignore patterns. Pure.
+//! Stops a category grant from giving a user with key patterns the commands that ignore those patterns, such as `KEYS`. No I/O.
 //!
-//! A server rejects a command name that it does not know, and one ACL file serves mixed versions. So `COMMANDLOG`, `SFLUSH`,
-//! `CLUSTERSCAN` and the commands of modules cannot be denied by name. The rules deny `@dangerous` and `@keyspace` instead, and
-//! restore their harmless members.
+//! A server rejects a command name that it does not know, and one ACL file serves mixed versions. So `COMMANDLOG`,
+//! `SFLUSH`, `CLUSTERSCAN` and the commands of modules cannot be denied by name. The rules deny `@dangerous` and
+//! `@keyspace` instead, and then grant their harmless members again.
 
 use super::{ADMIN, allows, command_rule, container};
 
@@ -128,7 +128,8 @@ fn has_all_keys(rules: &[&str], access: &[&str]) -> bool {
     has("~*") || has("allkeys") || has("%RW~*") || access.iter().all(|it| has(it))
 }
 
-/// The grants by name with their exceptions. Those before the denial of a category are left out, because it may cover them.
+/// The rules that grant commands by name, with their exceptions. Grants that precede the denial of a category are omitted,
+/// because that denial may cover them.
 fn by_name<'a>(rules: &[&'a str]) -> Vec<&'a str> {
     let current = rules.rsplit(|it| is_category(it, false)).next();
     let mut granted: Vec<&str> = Vec::new();

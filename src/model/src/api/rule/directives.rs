@@ -1,4 +1,6 @@
-//! Which server directives the API server refuses. One reply names all of them, so that a pasted redis.conf needs one correction.
+//! The CEL rules that reject forbidden server directives.
+//!
+//! The API server's reply names every offending directive, so that a pasted redis.conf can be corrected in one step.
 
 use kube::core::{Message, Rule};
 use schemars::Schema;
@@ -16,7 +18,7 @@ pub(crate) fn check_each_line(list: &mut Schema) {
     }
 }
 
-/// The refused names that have a redundant value, or those that have none.
+/// The names of refused directives that have an entry in [`REDUNDANT`] (`has_value`), or of those that have none.
 fn names(has_value: bool) -> impl Iterator<Item = String> {
     let all = REFUSED.iter().map(|(name, _)| (*name).to_owned());
     all.filter(move |name| REDUNDANT.iter().any(|(it, _)| it == name) == has_value)
@@ -34,12 +36,12 @@ fn is_allowed() -> Rule {
     refusal(format!(r"!self.matches(r'(?i)^\s*({refused})(\s|$)')"))
 }
 
-/// A rule of its own, because the cost of a rule grows with the length of its patterns, and one for both exceeds the limit.
+/// Separate from [`is_allowed`], because a rule's cost grows with the length of its patterns and a combined rule exceeds the limit.
 fn has_our_value() -> Rule {
     let refused = names(true).collect::<Vec<_>>().join("|");
     let redundant = REDUNDANT.iter().map(|(name, value)| {
         let value = value.replace('.', r"\.").replace('*', r"\*");
-        // These are the codes of the two quotes.
+        // `\x22` and `\x27` are the double and the single quote.
         format!(r"{name}\s+[\x22\x27]?{}", value.replace(' ', r"\s+"))
     });
     let redundant = redundant.collect::<Vec<_>>().join("|");

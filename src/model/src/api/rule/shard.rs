@@ -1,4 +1,4 @@
-//! What the API server checks of a shard, and of the template that shards are created from.
+//! The CEL rules for a shard's Pipeline, and for the template from which shards are created.
 
 use kube::core::{Message, Rule};
 
@@ -74,7 +74,7 @@ pub fn of_template(path: &str) -> Vec<Rule> {
     rules.into_iter().map(rule).collect()
 }
 
-/// TLS is neither added to nor removed from the Pipeline spec at `path`, such as `spec.template`.
+/// Forbids adding or removing TLS in the Pipeline spec at `path`, such as `spec.template`.
 #[must_use]
 pub fn tls_is_fixed(path: &str) -> Rule {
     fixed_tls("", path)

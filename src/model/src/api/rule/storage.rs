@@ -1,4 +1,4 @@
-//! Which changes of storage the API server accepts, and that hibernation needs volumes.
+//! The CEL rules that restrict changes of storage, and that require persistent volumes for hibernation.
 
 use kube::core::Rule;
 
@@ -16,7 +16,7 @@ fn has_claims(data: &str) -> String {
     )
 }
 
-/// A Pipeline keeps its PVCs once one of them is bound. `status.volumeSize` is zero until then, and also covers default PVCs.
+/// Forbids giving up PVCs once one is bound. `status.volumeSize` is zero until then, and also covers default PVCs.
 pub(crate) fn volumes_stay() -> Rule {
     let [(has_new, is_new_empty), (has_old, is_old_empty)] = ["self", "oldSelf"].map(|object| {
         let data = format!("{object}.spec.pipeline");
@@ -37,7 +37,7 @@ pub(crate) fn volumes_stay() -> Rule {
     )
 }
 
-/// The claim template keeps its name, by which pods find their PVCs.
+/// Forbids renaming the claim template, because pods find their PVCs by that name.
 #[must_use]
 pub fn claim_is_fixed() -> Rule {
     let [new, old] = ["self", "oldSelf"].map(|data| {
@@ -52,7 +52,7 @@ pub fn claim_is_fixed() -> Rule {
     )
 }
 
-/// The same for default PVCs, which only the status shows.
+/// Like [`claim_is_fixed`], for default PVCs, which only the status shows.
 pub(crate) fn default_claim_is_fixed() -> Rule {
     let name = "self.spec.pipeline.?storage.?persistentVolumeClaim.?metadata.?name";
     Rule::new(format!(
@@ -64,7 +64,7 @@ pub(crate) fn default_claim_is_fixed() -> Rule {
     .message("the group's PVCs have the template name data; remove persistentVolumeClaim.metadata.name")
 }
 
-/// Volumes do not shrink. An expansion that has not happened can be withdrawn.
+/// Forbids shrinking volumes, but allows withdrawing an expansion that has not happened yet.
 pub(crate) fn volumes_do_not_shrink() -> Rule {
     let [(has_new, new), (has_old, old)] = ["self", "oldSelf"].map(|object| {
         let data = format!("{object}.spec.pipeline");
@@ -86,7 +86,7 @@ pub(crate) fn volumes_do_not_shrink() -> Rule {
     .message("volumes cannot shrink; keep the size, or create a new Pipeline and copy the data")
 }
 
-/// A spec that names no storage may have default PVCs; see [`hibernation_of_default_storage`].
+/// Forbids hibernation with `emptyDir`. A spec that names no storage may have default PVCs; see [`hibernation_of_default_storage`].
 pub(crate) fn hibernation() -> Rule {
     Rule::new(
         "!has(self.spec.hibernated) || !self.spec.hibernated || !has(self.spec.pipeline) || \
@@ -96,7 +96,7 @@ pub(crate) fn hibernation() -> Rule {
     .message(HIBERNATION)
 }
 
-/// Only the status shows whether a running group has default PVCs.
+/// Forbids hibernating a running group that has no PVCs. Only the status shows whether it has default PVCs.
 pub(crate) fn hibernation_of_default_storage() -> Rule {
     let [new, old] = ["self", "oldSelf"]
         .map(|it| format!("(has({it}.spec.hibernated) && {it}.spec.hibernated)"));

@@ -1,10 +1,10 @@
-//! What the API server checks of `spec.auth.users`: names, and that no rule leads out of the bounds.
+//! The CEL rules for `spec.auth.users`: valid names, valid ACL syntax, and no grant of a command that is denied to applications.
 
 use kube::core::{Message, Rule};
 
 use crate::api::rights::{DENIED, ONE_KIND, PLAIN_RULES, RESERVED_USERS};
 
-/// What stands behind `+` or `-`, as a regular expression.
+/// A regular expression for the command, subcommand or category after `+` or `-`.
 const COMMAND: &str = r"(@[-A-Za-z0-9_.]+|[-A-Za-z0-9_.]+(\|[-A-Za-z0-9_.]+)?)";
 
 /// The denied commands with all their subcommands, as a regular expression.
@@ -13,7 +13,7 @@ fn denied() -> String {
     format!(r"({})(\|[-a-z0-9_.]+)?", names.join("|"))
 }
 
-/// A name that is nobody else's.
+/// Requires a valid user name that is not reserved.
 #[must_use]
 pub fn name() -> Rule {
     let reserved = RESERVED_USERS.map(|name| format!("'{name}'")).join(", ");
@@ -27,7 +27,7 @@ pub fn name() -> Rule {
     )))
 }
 
-/// Rights are said in one way, and there are some.
+/// Requires permissions in exactly one form, typed or raw. A user with `replication` needs none.
 #[must_use]
 pub fn one_kind_of_rights() -> Rule {
     let raw = "(has(self.permissions) && self.permissions != '')";
@@ -41,7 +41,7 @@ pub fn one_kind_of_rights() -> Rule {
     .message(Message::Message(format!("spec.auth.users: {ONE_KIND}")))
 }
 
-/// Commands are spelled as servers read them.
+/// Requires command names in the servers' ACL syntax.
 #[must_use]
 pub fn commands() -> Rule {
     let each = |list: &str| {
@@ -60,7 +60,7 @@ pub fn commands() -> Rule {
     )
 }
 
-/// No command is allowed with which an application could take the group over.
+/// Rejects allowed commands with which an application could take over the group.
 #[must_use]
 pub fn allowed_commands() -> Rule {
     let refused = format!(
@@ -76,7 +76,7 @@ pub fn allowed_commands() -> Rule {
     )))
 }
 
-/// Patterns hold no blanks.
+/// Rejects patterns that contain whitespace.
 #[must_use]
 pub fn patterns() -> Rule {
     let lists = [
@@ -97,7 +97,7 @@ pub fn patterns() -> Rule {
     )
 }
 
-/// Raw rules say which commands, keys and channels there are, and nothing else.
+/// Allows only raw rules that control commands, keys and channels.
 #[must_use]
 pub fn permissions() -> Rule {
     let rule = format!(
@@ -114,7 +114,7 @@ pub fn permissions() -> Rule {
     )
 }
 
-/// No raw rule allows what could take the group over.
+/// Rejects raw rules that grant a command with which an application could take over the group.
 #[must_use]
 pub fn allowed_permissions() -> Rule {
     Rule::new(format!(

@@ -54,7 +54,7 @@ pub(in crate::api) fn all() -> Vec<Rule> {
         .collect()
 }
 
-/// Without the source of a restore, the shards that have not begun would start empty.
+/// Forbids removing the source of an unfinished restore, because the shards that have not begun would start empty.
 fn restore_stays() -> Rule {
     Rule::new(format!(
         "!has(oldSelf.status) || !has(oldSelf.status.restore) || \
@@ -69,7 +69,7 @@ fn restore_stays() -> Rule {
     )
 }
 
-/// Points a rule about a Pipeline's `spec` at `spec.template`.
+/// Rewrites a rule about a Pipeline's `spec` so that it applies to `spec.template`.
 fn for_template(mut rule: Rule) -> Rule {
     for root in ["self", "oldSelf"] {
         let (from, to) = (format!("{root}.spec."), format!("{root}.spec.template."));

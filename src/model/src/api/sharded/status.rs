@@ -160,7 +160,7 @@ pub struct Resharding {
 }
 
 impl Resharding {
-    /// One that has moved no slot yet.
+    /// A resharding that has not moved any slots yet.
     #[must_use]
     pub fn new(from: i32, to: i32, started_at: Time) -> Self {
         Self {

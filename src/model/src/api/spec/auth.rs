@@ -1,4 +1,4 @@
-//! Who may log in as a client, and with what.
+//! Client authentication: `spec.auth`, and the logins of the Dukes.
 
 use kube::KubeSchema;
 use schemars::JsonSchema;

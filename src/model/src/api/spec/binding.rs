@@ -1,4 +1,4 @@
-//! What applications are told of a group.
+//! The binding Secrets, which give applications their connection details.
 
 use std::collections::BTreeMap;
 

@@ -25,7 +25,7 @@ pub enum MasterUpdateStrategy {
     Supervised,
 }
 
-/// The resolved settings that say which changes the operator may make, and how.
+/// The resolved settings that control which changes the operator may make, and how.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Lifecycle {
     /// Whether workloads, pods and volumes are left as they are.

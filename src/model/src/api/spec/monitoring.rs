@@ -1,4 +1,4 @@
-//! What Prometheus' operator is told of a group.
+//! `spec.monitoring`: the objects that a group gets for the Prometheus Operator.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! What a spec may say of the network around a group.
+//! `spec.networking`: network policies, external access, the cluster domain and IP families.
 
 use k8s_openapi::{api::networking::v1::IPBlock, apimachinery::pkg::apis::meta::v1::LabelSelector};
 use kube::KubeSchema;

@@ -45,7 +45,7 @@ pub struct StoreSpec {
 }
 
 impl StoreSpec {
-    /// The location in one line, for people and for telling stores apart.
+    /// The location as one line, for messages and for comparing stores.
     #[must_use]
     pub fn location(&self) -> String {
         let text = |field: &Option<String>| {

@@ -1,4 +1,4 @@
-//! What a spec may say of encryption.
+//! `spec.tls`: the source of the certificate, client certificates and plaintext access.
 
 use kube::KubeSchema;
 use schemars::JsonSchema;
@@ -39,8 +39,7 @@ pub struct TlsSpec {
 }
 
 impl TlsSpec {
-    /// The Secret that somebody else writes the certificate into: the user or cert-manager. Nothing if the operator makes
-    /// it.
+    /// The Secret into which the user or cert-manager writes the certificate. `None` if the operator issues it.
     #[must_use]
     pub fn written_by_others(&self, names: &Names) -> Option<String> {
         let issued = self.issuer_ref.as_ref().map(|_| names.issued_secret());

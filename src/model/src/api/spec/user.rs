@@ -1,4 +1,4 @@
-//! What a spec may say of the users of applications beside `default`.
+//! `spec.auth.users`: the ACL users of applications, other than `default`.
 
 use kube::KubeSchema;
 use schemars::JsonSchema;

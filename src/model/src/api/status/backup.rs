@@ -1,4 +1,4 @@
-//! What can be restored from a Pipeline's store.
+//! `status.backup`: the backups and periods that can be restored from a Pipeline's store.
 
 use jiff::{RoundMode, Timestamp, TimestampRound, Unit};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
@@ -104,7 +104,7 @@ impl StoredBackup {
 }
 
 impl BackupStatus {
-    /// Records the holds, which are ordered oldest first.
+    /// Records the held backups. `holds` is ordered oldest first.
     pub fn set_held(&mut self, holds: &[Hold]) {
         let held = |hold: &Hold| HeldBackup {
             id: hold.id.clone(),
@@ -162,7 +162,7 @@ impl RecoverableRange {
     }
 }
 
-/// The API stores whole seconds. A finer time would differ from the stored status on every pass.
+/// Rounds to whole seconds, as the API server stores times. A finer time would differ from the stored status on every reconcile.
 fn whole_second(time: Timestamp, mode: RoundMode) -> Time {
     let rounding = TimestampRound::new().smallest(Unit::Second).mode(mode);
     Time(time.round(rounding).unwrap_or(time))

@@ -1,4 +1,4 @@
-//! Reads a status that was stored with only the deprecated fields. The operator does not write them.
+//! Migrates a status that an earlier operator stored with only the deprecated fields. This operator never writes them.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use schemars::JsonSchema;
@@ -24,7 +24,7 @@ pub struct LastFailover {
 }
 
 impl PipelineStatus {
-    /// Removes the deprecated fields, and fills their successors in a status that was stored without those.
+    /// Removes the deprecated fields, and copies their values to the fields that replace them if those are not set yet.
     #[must_use]
     pub fn migrated(mut self) -> Self {
         let (generation, last_failover) = (self.generation.take(), self.last_failover.take());

@@ -63,7 +63,7 @@ pub struct BackupStoreStatus {
     pub latest: Option<Time>,
 }
 
-/// How far a restore or a standby is. The operator records each stage before it acts on it.
+/// The stage of a restore or a standby. The operator records each stage before it acts on it.
 #[derive(Clone, Copy, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
 pub enum FollowStage {
     /// The operator checks the source and looks for existing data. No server was changed.
@@ -75,7 +75,7 @@ pub enum FollowStage {
     Following,
     /// The servers stop replicating, and one becomes master.
     Promoting,
-    /// The group is on its own.
+    /// The group has its own master and no longer follows the source.
     Promoted,
 }
 

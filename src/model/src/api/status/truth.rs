@@ -1,18 +1,18 @@
-//! The status of a condition.
+//! The status of a condition: `True`, `False` or `Unknown`.
 
 /// Whether a condition holds.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum ConditionStatus {
-    /// It does.
+    /// The condition holds.
     True,
-    /// It does not.
+    /// The condition does not hold.
     False,
-    /// It could not be found out.
+    /// The operator could not determine it.
     Unknown,
 }
 
 impl ConditionStatus {
-    /// The word in the status.
+    /// The value in the status.
     #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
