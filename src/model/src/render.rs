@@ -1,9 +1,8 @@
-//! From a resolved Pipeline to the objects it has. Pure: the same input makes the same bytes.
+//! Renders the Kubernetes objects of a resolved Pipeline. It does no I/O, and the same input always gives the same bytes.
 //!
-//! Every object carries its owner, its labels and the hash of itself ([`hash`]), so that it is
-//! applied only when it differs. Each is built whole, from nothing: what is not rendered is removed
-//! by server-side apply. Endpoint slices follow the pods of the moment and are made apart, by
-//! [`slices`].
+//! Every object carries an owner reference, labels and a [`hash`] of its content, so that it is applied only when it has
+//! changed. Each object is built from scratch, and server-side apply removes any field that is no longer rendered.
+//! EndpointSlices depend on the current pods, so [`slices`] renders them separately.
 
 use std::{collections::BTreeMap, fmt};
 
@@ -64,49 +63,50 @@ use crate::{
     kubernetes::kind::Object,
 };
 
-/// All objects of a Pipeline that do not follow the pods of the moment, in an order in which they
-/// can be made: what is mounted stands before what mounts it.
+/// All objects of a Pipeline that do not depend on its current pods. [`Self::into_list`] orders them so that each Secret
+/// and ConfigMap is created before the pods that mount it.
 #[derive(Clone, PartialEq)]
 pub struct Objects {
-    /// The system users' passwords and what is made from them.
+    /// The system users' passwords and the files derived from them.
     pub users: Secret,
-    /// What the pods need to speak TLS, where they do; made by [`tls::Bundle::secret`].
+    /// The TLS files that the pods mount, if the group uses TLS. See [`tls::Bundle::secret`].
     pub tls: Option<Secret>,
-    /// The authority that the operator keeps for the group, if it does; made by [`tls::authority_secret`].
+    /// The group's CA, if the operator manages one. See [`tls::authority_secret`].
     pub authority: Option<Secret>,
-    /// What cert-manager is to issue, if it is asked to; made by [`tls::certificate::wanted`].
+    /// The request to cert-manager, if the spec names an issuer. See [`tls::certificate::wanted`].
     pub certificate: Option<Certificate>,
     /// The data servers' configuration.
     pub data_config: ConfigMap,
     /// The Dukes' configuration.
     pub duke_config: ConfigMap,
-    /// The one address of the whole group: the master by its role label, the others by our slices.
+    /// The group's main Service. It selects the master by its role label, and reaches the Dukes and exporters through the
+    /// operator's EndpointSlices.
     pub data_service: Service,
-    /// Leads to the replicas by their role label.
+    /// The Service that selects the replicas by their role label.
     pub replicas_service: Service,
-    /// Governs the data pods' names.
+    /// The headless Service that gives the data pods their DNS names.
     pub pods_service: Service,
-    /// Leads to the Dukes.
+    /// The Service of the Dukes.
     pub duke_service: Service,
-    /// How many data pods may be evicted at once.
+    /// The disruption budget of the data pods.
     pub data_budget: PodDisruptionBudget,
-    /// How many Dukes may be evicted at once.
+    /// The disruption budget of the Dukes.
     pub duke_budget: PodDisruptionBudget,
-    /// Who may connect to the data pods, where the spec asks for that.
+    /// The network policy of the data pods, if they have one.
     pub data_policy: Option<NetworkPolicy>,
-    /// The same for the Dukes.
+    /// The network policy of the Dukes, if they have one.
     pub duke_policy: Option<NetworkPolicy>,
     /// The data pods.
     pub stateful_set: StatefulSet,
     /// The Dukes.
     pub deployment: Deployment,
-    /// The password that was made for clients, when the spec asks for one. No pod mounts it.
+    /// The generated client password, if the spec asks for one. No pod mounts this Secret.
     pub client: Option<Secret>,
-    /// What applications are told; made by [`binding::Published::secret`].
+    /// The connection details for applications. See [`binding::Published::secret`].
     pub binding: Option<Secret>,
-    /// What has the pods scraped, where the spec asks for that.
+    /// The Prometheus scrape configuration, if the spec enables it.
     pub pod_monitor: Option<PodMonitor>,
-    /// The alerts about the group, likewise.
+    /// The group's Prometheus alerts, if the spec enables them.
     pub prometheus_rule: Option<PrometheusRule>,
     /// The Services of `spec.services.additional` and `spec.networking.external`.
     pub additional_services: Vec<Service>,
@@ -175,7 +175,7 @@ impl Objects {
 }
 
 impl fmt::Debug for Objects {
-    /// Names them only: one of them holds passwords.
+    /// Prints only names, because the Secrets hold passwords.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Objects")
             .field("stateful_set", &self.stateful_set.metadata.name)
@@ -221,11 +221,11 @@ pub struct State<'a> {
     pub tls: Option<&'a tls::Bundle>,
     /// The CA, if the operator issues the certificate.
     pub authority: Option<&'a Authority>,
-    /// The issuer, if cert-manager does.
+    /// The issuer, if cert-manager issues the certificate.
     pub issuer: Option<&'a IssuerRef>,
 }
 
-/// How the binding Secret tells applications to authenticate.
+/// The login and the previously published values for the binding Secret.
 #[derive(Clone, Copy)]
 #[expect(missing_docs, reason = "the remaining names explain themselves")]
 pub struct Binding<'a> {
@@ -233,7 +233,7 @@ pub struct Binding<'a> {
     pub published: &'a binding::Published,
 }
 
-/// Renders all objects of a Pipeline whose clients may log in as given, or as one of the users of applications.
+/// Renders all objects of a Pipeline with these passwords for the user `default` and these application users.
 ///
 /// Assumes that no change is in progress, and omits the objects that need a certificate or a client password.
 #[must_use]
@@ -358,7 +358,7 @@ fn users_secret(resolved: &Resolved, state: &State<'_>) -> Secret {
         data.insert(user::CLIENTS.to_owned(), ByteString(list.into()));
     }
     if let Some((key, history)) = state.password_history {
-        // Released operators hash in two stages. Another hash would rewrite the Secret on upgrade.
+        // Released operators hash this Secret in two stages. A different hash would rewrite it on upgrade.
         secret = hash::stamp(secret);
         let data = secret.data.get_or_insert_default();
         data.insert(key.to_owned(), ByteString(history.to_vec()));
@@ -380,7 +380,7 @@ fn metadata(resolved: &Resolved, component: Component, name: String) -> ObjectMe
     }
 }
 
-/// The same metadata with the record of the group's defaults, for the objects that last as long as its data.
+/// Adds the record of the group's defaults to `metadata`, for objects that last as long as the group's data.
 fn with_defaults(mut metadata: ObjectMeta, resolved: &Resolved) -> ObjectMeta {
     if let Some(record) = &resolved.defaults {
         let annotations = metadata.annotations.get_or_insert_default();
@@ -389,7 +389,7 @@ fn with_defaults(mut metadata: ObjectMeta, resolved: &Resolved) -> ObjectMeta {
     metadata
 }
 
-/// The same metadata with what the user asked of the pods that are made from the object.
+/// Adds the hash of the user's pod settings to the `metadata` of a workload.
 fn made_for(mut metadata: ObjectMeta, asked: &str) -> ObjectMeta {
     let annotations = metadata.annotations.get_or_insert_default();
     annotations.insert(label::MADE_FOR.to_owned(), asked.to_owned());

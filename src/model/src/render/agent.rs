@@ -1,9 +1,10 @@
-//! The agent in each data pod: how it gets there, how it is started, and what the kubelet asks of it.
+//! Renders the agent's part of a data pod: its command line, volumes, readiness probe and `preStop` hook.
 //!
-//! It is the first process of the server's container, and the server is its child. The pod is ready when the agent says that
-//! the server is a master or in sync; told to stop, the agent has the mastership handed over before it stops the server.
+//! The agent is the first process in the server's container, and runs the server as its child. It reports the pod ready
+//! when the server is a master or an in-sync replica. When a master's pod terminates, the agent requests a switchover
+//! before it stops the server.
 //!
-//! Its program is in another image than the server, and gets there by an [`installer`].
+//! The agent's binary is not in the server's image, so the [`installer`] container copies it to a shared volume.
 
 pub mod installer;
 
@@ -23,22 +24,22 @@ use crate::api::{AGENT_PORT, DUKE_PORT, REDIS_PORT, REDIS_TLS_PORT, resolved};
 pub const NAME: &str = "agent";
 /// Where the agent finds its password.
 const USERS_FOLDER: &str = "/etc/agent";
-/// Name of the volume with the agent's program, its socket and the server's.
+/// Name of the volume with the agent's binary, its socket and the server's socket.
 pub const SHARED: &str = "launch";
-/// Where both containers have it.
+/// Where the server's and the installer's containers mount that volume.
 pub(super) const SHARED_FOLDER: &str = "/launch";
-/// The copy of the program.
+/// The installed copy of the agent's binary.
 const PROGRAM: &str = "/launch/duke-agent";
-/// Where the hook before the container's end finds the agent.
+/// The socket through which the `preStop` hook reaches the agent.
 const PRE_STOP: &str = "/launch/agent.sock";
 /// Name of the volume with the user's shutdown script.
 pub const SHUTDOWN: &str = "shutdown";
-/// Where that is mounted.
+/// Where the shutdown script's volume is mounted.
 const SHUTDOWN_FOLDER: &str = "/pipeline-shutdown";
-/// The key of the user's ConfigMap that is run.
+/// The key of the script in the user's ConfigMap.
 const SHUTDOWN_FILE: &str = "shutdown.sh";
 
-/// What stands before the server's own command: the agent and its options.
+/// The agent's binary and options, which precede the server's own command.
 #[must_use]
 pub fn command(resolved: &resolved::Resolved) -> Vec<String> {
     let data = &resolved.data;
@@ -54,7 +55,7 @@ pub fn command(resolved: &resolved::Resolved) -> Vec<String> {
     ];
     if data.speaks_tls {
         options.extend([
-            // Its ports may speak nothing but TLS.
+            // The server's ports may accept only TLS.
             ("--server", tls::SOCKET.to_owned()),
             ("--tls", tls::FOLDER.to_owned()),
             ("--tls-port", REDIS_TLS_PORT.to_string()),
@@ -68,7 +69,7 @@ pub fn command(resolved: &resolved::Resolved) -> Vec<String> {
     for folder in data.module_folders {
         options.push(("--modules", (*folder).to_owned()));
     }
-    // A script that names the file by itself reads a mount of it which is renewed only with the container.
+    // A script that has the file's path built in reads a `subPath` mount, which is refreshed only when the container restarts.
     let mut words = data.container.command.iter();
     if !words.any(|word| word.contains(CONFIG_FILE)) {
         options.push(("--restarts", "0".to_owned()));
@@ -81,7 +82,7 @@ pub fn command(resolved: &resolved::Resolved) -> Vec<String> {
     command
 }
 
-/// Settings that an older agent image must be able to ignore.
+/// Settings that are passed as environment variables, so that an older agent image can ignore them.
 pub(super) fn variables(resolved: &resolved::Resolved) -> Vec<EnvVar> {
     let service = format!("{}:{REDIS_PORT}", resolved.names.data());
     let mut variables = vec![
@@ -107,7 +108,7 @@ fn forwarder() -> EnvVar {
     )
 }
 
-/// What the agent needs in the server's container, besides what the server has there.
+/// The mounts that the agent needs in the server's container, in addition to the server's own.
 #[must_use]
 pub fn mounts(data: &resolved::Data) -> Vec<VolumeMount> {
     let mut mounts = vec![
@@ -120,7 +121,7 @@ pub fn mounts(data: &resolved::Data) -> Vec<VolumeMount> {
     mounts
 }
 
-/// The volumes: one with the agent's password and the hashes of the others, and one with its program.
+/// The agent's volumes: one with its password and the ACL file, and one for its binary.
 #[must_use]
 pub fn volumes(resolved: &resolved::Resolved) -> [Volume; 2] {
     let keys = [Identity::Agent.key(), USERS_ACL];
@@ -130,14 +131,14 @@ pub fn volumes(resolved: &resolved::Resolved) -> [Volume; 2] {
     ]
 }
 
-/// The readiness of the server's container.
+/// The readiness probe of the server's container, which the agent answers.
 #[must_use]
 pub fn readiness(speaks_tls: bool) -> Probe {
     pod::readiness_probe(AGENT_PORT, speaks_tls)
 }
 
-/// Has the kubelet wait for the hand-over for as long as it may, and signal then: the server has time to save its data
-/// also when the pod is deleted with a shorter grace period than its own.
+/// A `preStop` hook that makes the kubelet wait for the switchover as long as the grace period allows, and only then send
+/// SIGTERM. The server thus has time to save its data even if the pod is deleted with a shortened grace period.
 #[must_use]
 pub fn lifecycle() -> Lifecycle {
     Lifecycle {

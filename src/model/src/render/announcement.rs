@@ -1,7 +1,7 @@
-//! The address that a shard's server announces to clients, as directives.
+//! Renders the directives that set the address which a shard's server announces to clients.
 //!
-//! Running servers get them by `CONFIG SET`, and each pod's own file has the same, so that a server keeps its address when it
-//! restarts without the operator. The cluster bus, replication and slot migration use `cluster-announce-ip` in any case.
+//! Running servers get them by `CONFIG SET`. Each pod's configuration file has them too, so that a server keeps its address
+//! when it restarts without the operator. The cluster bus, replication and slot migration always use `cluster-announce-ip`.
 
 use std::collections::BTreeMap;
 
@@ -17,7 +17,7 @@ use crate::api::{
 pub const HOSTNAME: &str = "cluster-announce-hostname";
 /// The directive that selects what a server's replies contain. With `hostname`, they have `?` for a server that has none.
 pub const ENDPOINT_TYPE: &str = "cluster-preferred-endpoint-type";
-/// Its default.
+/// The default value of [`ENDPOINT_TYPE`].
 pub const BY_IP: &str = "ip";
 /// All directives, in the order in which they are set.
 pub const DIRECTIVES: [&str; 2] = [HOSTNAME, ENDPOINT_TYPE];

@@ -1,4 +1,4 @@
-//! The CronJob that takes backups, and the archiver. Neither needs the operator to run.
+//! Renders the CronJob that takes backups and the archiver's Deployment. Both keep working while the operator is down.
 
 use k8s_openapi::{
     api::{
@@ -33,12 +33,12 @@ use crate::{
 const DEADLINE_SECONDS: i64 = 6 * 3600;
 const DEFAULT_GRACE_SECONDS: i64 = 30;
 
-/// The objects for `spec.backup`, stamped.
+/// The objects for `spec.backup`, with their hashes.
 pub(crate) fn objects(resolved: &Resolved) -> Vec<Object> {
     objects_of(resolved, true)
 }
 
-/// The same for a group whose servers are stopped.
+/// Like [`objects`], for a group whose servers are stopped: the CronJob is suspended and the archiver scaled to zero.
 pub(super) fn stopped_objects(resolved: &Resolved) -> Vec<Object> {
     objects_of(resolved, false)
 }

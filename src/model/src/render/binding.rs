@@ -1,5 +1,7 @@
-//! The Secret that tells applications how to reach a group: with the keys that the Service Binding specification
-//! (<https://servicebinding.io/spec/core/1.1.0/>) wants, and those by which its libraries find a Redis.
+//! Renders the binding Secret, which gives applications the group's connection details.
+//!
+//! It has the keys that the Service Binding specification (<https://servicebinding.io/spec/core/1.1.0/>) requires, and
+//! those that its client libraries read for Redis.
 
 use std::collections::BTreeMap;
 
@@ -25,15 +27,15 @@ use crate::{
 
 pub mod user;
 
-/// The type of such Secrets.
+/// The `type` of a binding Secret.
 const TYPE: &str = "servicebinding.io/redis";
 
 /// The key with the seed address for cluster clients.
 const CLUSTER_NODES: &str = "cluster.nodes";
-/// The same for clients outside the Kubernetes cluster.
+/// The key with the seed address for cluster clients outside the Kubernetes cluster.
 const EXTERNAL_CLUSTER_NODES: &str = "external.cluster.nodes";
 
-/// All keys that it may have by itself.
+/// The built-in keys of a binding Secret.
 pub const KEYS: [&str; 11] = [
     "certificates",
     "host",
@@ -56,10 +58,10 @@ pub(crate) const EXTERNAL_KEYS: [&str; 4] = [
     "external.uri",
 ];
 
-/// A text with the value of each `$(KEY)` in its place. Values are not looked into.
+/// Replaces each `$(KEY)` in `text` with its value. Values are not expanded recursively.
 ///
 /// # Errors
-/// What stands behind a `$(` that names no built-in key.
+/// The text after a `$(` that does not name a built-in key.
 pub fn expand<'t>(text: &'t str, values: &BTreeMap<&str, Vec<u8>>) -> Result<Vec<u8>, &'t str> {
     let mut parts = text.split("$(");
     let mut expanded = Vec::from(parts.next().unwrap_or_default());
@@ -80,7 +82,8 @@ pub struct Published {
     pub is_plaintext: bool,
     /// Whether their hosts still lack the cluster domain, which a server's certificate may not cover yet.
     pub has_short_hosts: bool,
-    /// The key stays after TLS is disabled, because a pod that refers to a missing key cannot start.
+    /// The published CA certificates. Their key stays after TLS is disabled, because a pod that refers to a missing key
+    /// cannot start.
     pub certificates: Option<String>,
 }
 
@@ -96,7 +99,7 @@ impl Published {
         }
     }
 
-    /// The Secret for applications that log in with `password`, or need none. The key `password` is then empty.
+    /// The Secret for the user `default`. Without a `password`, the key `password` is empty.
     #[must_use]
     pub fn secret(
         &self,
@@ -122,7 +125,8 @@ impl Published {
         }
     }
 
-    /// What follows the name of `service`. With `tls`, it has the cluster domain only if the certificate covers that host.
+    /// The DNS suffix after the name of `service`. With `tls`, it includes the cluster domain only if the certificate
+    /// covers that host.
     fn domain(&self, resolved: &Resolved, service: &str, tls: Option<&Bundle>) -> String {
         let short = format!("{}.svc", resolved.namespace);
         let full = resolved.cluster_domain.as_ref();

@@ -1,10 +1,8 @@
-//! Disruption budgets: an eviction never takes two pods of a kind at once.
+//! Renders the disruption budgets, which allow the eviction of at most one data pod and one Duke at a time.
 //!
-//! A data pod is ready when it is in sync, so that whoever drains nodes one after the other waits
-//! for the copies. Besides, a budget is closed while the operator sees that no
-//! pod of its kind may be lost. Pods that are not ready are evicted only while the rest is complete, which is
-//! what Kubernetes does unless told otherwise: one that is not in sync may still have what others
-//! lack.
+//! A data pod is Ready only when it is in sync, so draining nodes one after another waits for replication. The operator
+//! also closes a budget completely while no pod of its kind may be lost. An unready pod can be evicted only while the
+//! budget is met, which is Kubernetes' default, because a pod that is out of sync may still have data that the others lack.
 
 use k8s_openapi::{
     api::policy::v1::{PodDisruptionBudget, PodDisruptionBudgetSpec},
@@ -17,13 +15,13 @@ use crate::api::{
     resolved::Resolved,
 };
 
-/// The budget of the data pods; `closed` says why nobody may be evicted now, if so.
+/// The budget of the data pods. If `closed` gives a reason, it allows no eviction.
 #[must_use]
 pub fn data(resolved: &Resolved, closed: Option<&str>) -> PodDisruptionBudget {
     budget(resolved, Component::Data, resolved.names.data(), closed)
 }
 
-/// The same of the Dukes.
+/// The budget of the Dukes. If `closed` gives a reason, it allows no eviction.
 #[must_use]
 pub fn duke(resolved: &Resolved, closed: Option<&str>) -> PodDisruptionBudget {
     budget(resolved, Component::Duke, resolved.names.duke(), closed)

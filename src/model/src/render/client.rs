@@ -1,4 +1,4 @@
-//! What clients are told of the password that was made for them, and how any password is hashed.
+//! Renders the Secret with the generated client password, and hashes passwords for ACL rules.
 
 use std::collections::BTreeMap;
 
@@ -12,14 +12,14 @@ use crate::api::{
     resolved::Resolved,
 };
 
-/// Key of the Secret: as whom clients log in.
+/// Key of the Secret: the user name.
 pub const USERNAME: &str = "username";
 /// Key of the Secret: the password.
 pub const PASSWORD: &str = "password";
 /// The type of Secrets with these two keys.
 const TYPE: &str = "kubernetes.io/basic-auth";
 
-/// The Secret that tells clients their password.
+/// The Secret with the generated client password.
 #[must_use]
 pub fn secret(resolved: &Resolved, password: &str) -> Secret {
     let data = [(USERNAME, CLIENT_USER), (PASSWORD, password)];
@@ -32,13 +32,13 @@ pub fn secret(resolved: &Resolved, password: &str) -> Secret {
     }
 }
 
-/// Whoever knows one of these passwords may log in.
+/// Access for clients that present any of these passwords.
 #[must_use]
 pub fn access<P: AsRef<[u8]>>(passwords: impl IntoIterator<Item = P>) -> ClientAccess {
     ClientAccess::Hashes(passwords.into_iter().map(hash).collect())
 }
 
-/// What servers know a password by.
+/// The SHA-256 hash of a password, as ACL rules contain it.
 #[must_use]
 pub fn hash(password: impl AsRef<[u8]>) -> String {
     hex(&Sha256::digest(password))

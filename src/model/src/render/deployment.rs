@@ -1,7 +1,7 @@
-//! The Dukes.
+//! Renders the Dukes' Deployment.
 //!
-//! Never more than wanted and at most one less while they are replaced: a new Duke is ready only
-//! when a majority has told it what it must remember.
+//! A rolling update never runs more Dukes than desired, and at most one fewer. A new Duke becomes Ready only after it has
+//! recovered its election state from a majority, so the update cannot outrun that recovery.
 
 use k8s_openapi::{
     api::{
@@ -24,18 +24,18 @@ use crate::api::{
 
 /// The user of the Duke image.
 const USER: i64 = 65_532;
-/// How long a Duke goes on answering after it was told to stop, in seconds.
+/// How long a Duke keeps serving after its pod starts terminating, in seconds.
 ///
-/// kube-proxy follows the endpoints of a Service once a second: a client that it still leads here must
-/// not find nobody, and wait for an answer that never comes. And whoever is connected hears of other Dukes
-/// before this one ends.
+/// kube-proxy applies endpoint changes once a second, and a client that it routes to a stopped Duke would wait for a reply
+/// that never comes. The delay also lets connected clients learn of other Dukes before this one stops.
 pub const LINGER: u32 = 3;
-/// How long a Duke may take to stop, in seconds. It has nothing to finish.
+/// A Duke's termination grace period, in seconds. A Duke has no work to finish.
 const GRACE_PERIOD: u32 = LINGER + 5;
-/// The readiness probe's timeout, in seconds. A Duke that is dead or has no election state fails the probe without it.
+/// The readiness probe's timeout, in seconds. A Duke that is dead or has no election state fails the probe without waiting for it.
 const PROBE_TIMEOUT: i32 = 10;
 
-/// Lets all Dukes be replaced at once where none remembers anything: none is ever ready as long as too few of them can start.
+/// Lets all Dukes be replaced at once, for when none has election state. While too few can start, none becomes Ready, so an
+/// update of one at a time would stall.
 pub fn replace_at_once(deployment: &mut Deployment) {
     let strategy = deployment.spec.strategy.as_mut();
     if let Some(rolling) = strategy.and_then(|strategy| strategy.rolling_update.as_mut()) {
@@ -93,7 +93,8 @@ pub fn deployment(resolved: &Resolved) -> Deployment {
     }
 }
 
-/// The option is an argument and not in the ConfigMap, which running Dukes of an older version read when they restart.
+/// Enables the Duke's external port. The option is an argument and not in the ConfigMap, which running Dukes of an older
+/// version read when they restart.
 fn add_external_port(container: &mut Container) {
     let port = pod::port(service::external::DUKE_EXTERNAL, DUKE_EXTERNAL_PORT);
     container.ports.get_or_insert_default().push(port);
@@ -128,7 +129,7 @@ fn container(resolved: &Resolved) -> Container {
     });
     container.lifecycle = Some(Lifecycle {
         pre_stop: Some(LifecycleHandler {
-            // The kubelet's own sleep: there is no shell in the image.
+            // Uses the kubelet's built-in sleep, because the image has no shell.
             sleep: Some(SleepAction {
                 seconds: LINGER.into(),
             }),

@@ -1,7 +1,7 @@
-//! The Dukes' configuration file and its ConfigMap.
+//! Renders the Dukes' configuration file and its ConfigMap.
 //!
-//! It never changes who is in the group: members and data nodes are told to Dukes on the wire. All
-//! settings in it are taken live, too, so a change of it restarts nobody.
+//! The file does not list the group's members: the operator sends the Dukes and data servers as commands. Its settings can
+//! also be applied at runtime, so a change of the file restarts no pod.
 
 use std::collections::BTreeMap;
 
@@ -17,10 +17,10 @@ use crate::api::{
 pub const FILE: &str = "duke.conf";
 /// Where the Dukes' passwords are mounted.
 pub const USERS_FOLDER: &str = "/etc/duke-users";
-/// Where a Duke keeps its memory.
+/// Where a Duke keeps its election state.
 pub const DATA_FOLDER: &str = "/data";
 
-/// The text of duke.conf; `encryption` is how far a group that speaks TLS relies on it.
+/// The text of duke.conf. `encryption` is the TLS mode, if the group uses TLS.
 #[must_use]
 pub fn text(resolved: &Resolved, encryption: Option<Encryption>) -> String {
     let head = format!(
@@ -52,7 +52,8 @@ pub fn text(resolved: &Resolved, encryption: Option<Encryption>) -> String {
     parts.chain(promises(resolved)).chain(tls).collect()
 }
 
-/// The lines for `spec.durability`. A Duke has to know them before it leads or answers an agent, which may be before it is told.
+/// The lines for `spec.durability`. A Duke needs them before it leads a failover or answers an agent, which can happen
+/// before the operator has configured it.
 fn promises(resolved: &Resolved) -> impl Iterator<Item = String> {
     let (option, value) = (
         Durability::OPTION,

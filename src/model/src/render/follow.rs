@@ -1,4 +1,4 @@
-//! The pod and Service that the servers replicate from during a restore, and in a standby.
+//! Renders the mover pod and Service that the servers replicate from during a restore or in a standby.
 
 use std::{
     net::{Ipv6Addr, SocketAddr},

@@ -1,6 +1,7 @@
-//! Routes clients through the gate of `durability: Synchronous`, by changing the objects that every other class has.
+//! Routes clients through the gate of `durability: Synchronous`, by modifying the objects rendered for the other classes.
 //!
-//! Service ports stay as they are, and only their targets move. Pod templates do not change.
+//! Only the target ports of Services change. Service ports and pod templates stay the same, so clients keep their address
+//! and no pod restarts.
 
 use k8s_openapi::{
     api::{
@@ -24,7 +25,7 @@ use crate::api::{
     resolved::Resolved,
 };
 
-/// How far the gate is in use. The default is a group without one.
+/// Whether the gate is configured and receives traffic. The default is a group without a gate.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub struct GateState {
     /// The agents' gate configuration, if the group has a gate.
@@ -78,7 +79,7 @@ impl GateState {
     }
 }
 
-/// Changes a stamped object.
+/// Modifies a rendered object and updates its hash.
 pub(super) fn change<K: Default + ResourceExt + Serialize>(
     object: &mut K,
     change: impl FnOnce(&mut K),
@@ -139,7 +140,7 @@ pub fn is_routed(service: &Service) -> bool {
     ports.any(|port| port.target_port == Some(IntOrString::Int(GATE_PORT.into())))
 }
 
-/// Routes one of the operator's own EndpointSlices.
+/// Points one of the operator's own EndpointSlices at the gate.
 pub fn route_slice(slice: &mut EndpointSlice) {
     change(slice, |slice| {
         for port in slice.ports.iter_mut().flatten() {
@@ -148,7 +149,7 @@ pub fn route_slice(slice: &mut EndpointSlice) {
     });
 }
 
-/// A backup must also work while the gate holds all replies.
+/// Adds ports that bypass the gate, because a backup must also work while the gate holds all replies.
 fn add_direct_ports(service: &mut Service, speaks_tls: bool) {
     let [plaintext, tls] = DIRECT_PORTS;
     let direct = |name, number, target: u16| ServicePort {

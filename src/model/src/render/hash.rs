@@ -1,4 +1,4 @@
-//! The hash of a rendered object: whether there is anything to apply.
+//! Hashes rendered objects, so that the operator applies an object only if its hash differs from the live one's.
 
 use kube::ResourceExt;
 use ring::digest::SHA256;
@@ -6,8 +6,7 @@ use serde::Serialize;
 
 use crate::api::label;
 
-/// How many hexadecimal digits of a hash are kept; enough that no two renderings of one object
-/// ever share them.
+/// How many hexadecimal digits of a hash are kept. Enough to make a collision between two versions of an object negligible.
 const DIGITS: usize = 16;
 
 /// The hash of bytes, as text.
@@ -29,10 +28,10 @@ pub fn hex(bytes: &[u8]) -> String {
         .collect()
 }
 
-/// Notes an object's hash in its annotations.
+/// Records an object's hash in its annotations.
 ///
 /// # Panics
-/// Never in practice: rendered objects are plain data.
+/// Never in practice, because rendered objects are plain data.
 #[must_use]
 pub fn stamp<K: ResourceExt + Serialize>(mut object: K) -> K {
     let bytes = match serde_json::to_vec(&object) {

@@ -1,6 +1,6 @@
-//! What has Prometheus scrape one group, and raise alerts about it.
+//! Renders a group's `PodMonitor` and `PrometheusRule`.
 //!
-//! The alerts are those that the chart has for all groups, narrowed to this one.
+//! The alerts are the chart's alerts for all groups, with their queries restricted to this one.
 
 use std::{collections::BTreeMap, sync::LazyLock};
 
@@ -20,14 +20,14 @@ static ALERTS: LazyLock<Value> = LazyLock::new(|| {
     serde_saphyr::from_str(text).unwrap_or_default()
 });
 
-/// How the names of metrics begin that are about one group each.
+/// The name prefixes of metrics whose series each belong to one group.
 const OF_GROUPS: [&str; 3] = [
     "duke_",
     "pipeline_operator_master_",
     "pipeline_operator_pipeline_",
 ];
 
-/// What has the group's pods scraped, if the spec asks for that.
+/// The `PodMonitor` for the group's pods, if the spec enables it.
 pub(super) fn pod_monitor(resolved: &Resolved) -> Option<PodMonitor> {
     let wanted = Some(&resolved.monitoring.pod_monitor).filter(|it| it.enabled)?;
     let endpoints = [agent::NAME, exporter::NAME, service::METRICS].map(|port| {
@@ -51,7 +51,7 @@ pub(super) fn pod_monitor(resolved: &Resolved) -> Option<PodMonitor> {
     })
 }
 
-/// The alerts about the group, if the spec asks for them.
+/// The `PrometheusRule` with the group's alerts, if the spec enables it.
 pub(super) fn prometheus_rule(resolved: &Resolved) -> Option<PrometheusRule> {
     let wanted = Some(&resolved.monitoring.prometheus_rule).filter(|it| it.enabled)?;
     let own = format!(
@@ -76,7 +76,7 @@ pub(super) fn prometheus_rule(resolved: &Resolved) -> Option<PrometheusRule> {
     })
 }
 
-/// A query with these matchers at every metric that is about a group; nothing if it has no such metric.
+/// Adds `matchers` to every per-group metric in a query. Returns `None` if the query has no such metric.
 fn narrowed(query: &str, matchers: &str) -> Option<String> {
     let ends_name = |c: char| !c.is_ascii_alphanumeric() && c != '_';
     let words = query.split_inclusive(ends_name).map(|word| {
@@ -90,7 +90,7 @@ fn narrowed(query: &str, matchers: &str) -> Option<String> {
     Some(words.collect::<String>()).filter(|narrowed| narrowed != query)
 }
 
-/// The metadata with the user's labels beside ours, which cannot be taken.
+/// The metadata with the user's labels added. The operator's own labels take precedence.
 fn labelled(resolved: &Resolved, labels: &BTreeMap<String, String>) -> ObjectMeta {
     let mut metadata = metadata(resolved, Component::Data, resolved.names.data());
     let all = metadata.labels.get_or_insert_default();

@@ -1,4 +1,5 @@
-//! Pods that run `pipeline-mover`. They have no API token, and of the group's passwords only the replicas'.
+//! Renders the pods that run `pipeline-mover`. They get no API token, and none of the group's passwords except the
+//! replication password.
 
 use std::collections::BTreeMap;
 
@@ -43,7 +44,7 @@ const LOST_NODE_TAINTS: [&str; 2] = [
     "node.kubernetes.io/not-ready",
     "node.kubernetes.io/unreachable",
 ];
-/// Kubernetes' default of five minutes outlasts the replication backlog.
+/// How long a mover tolerates a lost node. Kubernetes' default of five minutes outlasts the replication backlog.
 const LOST_NODE_SECONDS: i64 = 15;
 
 /// The Pipeline as the owner of its store.
@@ -291,12 +292,13 @@ impl<'a> Mover<'a> {
         }
     }
 
-    /// A stamped Deployment of one pod, or of none unless it `runs`. A new operator image alone does not restart the pod.
+    /// A Deployment with its hash, scaled to one pod if it `runs` and to zero otherwise. A new operator image alone does
+    /// not restart the pod.
     pub(super) fn deployment(self, runs: bool) -> Deployment {
         self.deployment_with(runs, |mover| mover)
     }
 
-    /// The same with `additions` that a running pod can do without, and is therefore not restarted for.
+    /// Like [`Self::deployment`], with `additions` that a running pod can do without and that therefore do not restart it.
     pub(super) fn deployment_with(
         mut self,
         runs: bool,

@@ -1,4 +1,4 @@
-//! Who may connect to a group's pods. Kubelets always may, so their probes need no rule.
+//! Renders the network policies that restrict ingress to a group's pods. Kubelet probes are always allowed and need no rule.
 
 use std::collections::BTreeMap;
 
@@ -28,9 +28,9 @@ pub const OPERATOR: (&str, &str) = ("app.kubernetes.io/name", "pipelineoperator"
 #[must_use]
 pub fn data(resolved: &Resolved, access: &NetworkAccess) -> NetworkPolicy {
     let data = &resolved.data;
-    // Pods that were made with TLS are asked by it until they are replaced. Nobody listens there otherwise.
+    // Pods created with TLS are reached over TLS until they are replaced. In other pods, nothing listens on that port.
     let ports = [REDIS_PORT, REDIS_TLS_PORT];
-    // Who scrapes is in no namespace that could be known.
+    // The scraper's namespace is unknown, so all pods may connect to the metrics ports.
     let exporter = data.exporter.as_ref().map(|_| METRICS_PORT);
     let scraped: Vec<u16> = exporter.into_iter().chain([AGENT_PORT]).collect();
     let mut rules = vec![
@@ -46,14 +46,15 @@ pub fn data(resolved: &Resolved, access: &NetworkAccess) -> NetworkPolicy {
     policy(resolved, Component::Data, resolved.names.data(), rules)
 }
 
-/// The same if the data pods have one. A shard always does, because the cluster bus has no password.
+/// The policy of the data pods, if they have one. A shard always does, because the cluster bus has no password.
 pub(super) fn of_data_pods(resolved: &Resolved) -> Option<NetworkPolicy> {
     let asked = resolved.network.as_ref().map(|it| data(resolved, it));
     let Some(spec) = &resolved.shard else {
         return asked;
     };
     let mut whole = asked.unwrap_or_else(|| {
-        // A policy isolates the pods that it selects. Unless another one does so too, this one has to undo that.
+        // A policy isolates the pods that it selects. Unless another policy isolates them too, this one must reopen the
+        // other ports.
         let first = if spec.isolated == Some(true) {
             rule(
                 &[REDIS_PORT, REDIS_TLS_PORT, AGENT_PORT],

@@ -1,7 +1,8 @@
-//! Lets the pod of a group without Dukes serve by itself, by changing the objects that every group has.
+//! Lets a group without Dukes serve from its only pod, by modifying the objects rendered for every group.
 //!
 //! A file in the data pods' ConfigMap permits the agent to promote its server and to answer Sentinel clients. Services then
-//! select the pod by its name, because a recreated pod has no role label until the operator sets one. Pod templates do not change.
+//! select the pod by its name, because a recreated pod has no role label until the operator sets one. Pod templates do not
+//! change.
 
 use std::sync::Arc;
 
@@ -24,7 +25,7 @@ use crate::{
 /// The file's key in the data pods' ConfigMap, and the agent's route that reports it.
 pub const KEY: &str = "one-pod";
 
-/// How far the agent stands in for the Dukes. No second data pod may exist while the file does.
+/// The stage of the agent's permission to act in place of the Dukes. No second data pod may exist while the file does.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub enum Stage {
     /// The agent has the permission, and Services still follow the role labels.

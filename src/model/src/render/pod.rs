@@ -1,6 +1,6 @@
-//! What the pods of both kinds have in common: confinement, placement, volumes.
+//! Building blocks shared by data pods and Duke pods: security context, placement, probes and volumes.
 //!
-//! Every pod passes Pod Security *restricted*, has a read-only root and no token of the API server.
+//! Every pod passes the restricted Pod Security Standard, has a read-only root file system and mounts no API token.
 
 use std::collections::BTreeMap;
 
@@ -25,12 +25,12 @@ mod template;
 
 pub(super) use template::{apply_overrides, template};
 
-/// The scheme of a probe by TLS.
+/// The scheme of a probe over TLS.
 pub const HTTPS: &str = "HTTPS";
 
-/// The label of a node that is its own.
+/// The node label that is unique to each node.
 pub(super) const HOST: &str = "kubernetes.io/hostname";
-/// Readable for the owner and the pod's group, writable for nobody.
+/// Read-only, for the owner and the pod's group.
 const SECRET_MODE: i32 = 0o440;
 
 /// A pod of one kind, without containers and volumes.
@@ -64,10 +64,10 @@ pub fn spec(pipeline: &str, component: Component, placement: &Placement, user: i
     }
 }
 
-/// Where a pod may run.
+/// The pod's affinity.
 ///
-/// Pods of a kind avoid each other's nodes, unless the user said what else to avoid; if they must
-/// never share one, that is required besides whatever the user said.
+/// Pods of one kind prefer separate nodes, unless the user has set a pod anti-affinity. With `hardAntiAffinity`, separate
+/// nodes are required in addition to the user's rules.
 fn affinity(pipeline: &str, component: Component, placement: &Placement) -> Affinity {
     let Placement {
         node_affinity,
@@ -114,7 +114,7 @@ pub fn select(pipeline: &str, component: Component) -> LabelSelector {
     }
 }
 
-/// A confined container with its image, command and resources.
+/// A container with a restricted security context, and the given image, command and resources.
 #[must_use]
 pub fn container(name: &str, resolved: &resolved::Container) -> Container {
     let resolved::Container {
@@ -129,7 +129,7 @@ pub fn container(name: &str, resolved: &resolved::Container) -> Container {
         image_pull_policy: Some(pull_policy.as_str().to_owned()),
         name: name.to_owned(),
         resources: Some(resources.clone()),
-        // What a process says last before it ends badly is the reason that the status gives.
+        // The last log lines of a failed container become the reason that the status reports.
         termination_message_policy: Some("FallbackToLogsOnError".to_owned()),
         security_context: Some(SecurityContext {
             read_only_root_filesystem: Some(true),
@@ -151,7 +151,7 @@ fn restricted() -> SecurityContext {
     }
 }
 
-/// The environment variable `POD_IP`, for a program that has to tell others its address.
+/// The environment variable `POD_IP`, for a program that announces its address.
 #[must_use]
 pub fn own_address() -> EnvVar {
     field_variable("POD_IP", "status.podIP")
@@ -183,7 +183,7 @@ pub fn port(name: &str, number: u16) -> ContainerPort {
     }
 }
 
-/// A probe that opens a connection every `period` seconds and gives up after `failures`.
+/// A TCP probe that connects every `period` seconds and fails after `failures` attempts.
 #[must_use]
 pub fn tcp_probe(port: u16, period: i32, failures: i32) -> Probe {
     Probe {
@@ -198,9 +198,9 @@ pub fn tcp_probe(port: u16, period: i32, failures: i32) -> Probe {
     }
 }
 
-/// A question each second whether a container may be counted on. Two answers must be no, since one may be late.
+/// A readiness probe that runs every second. It takes two failures, because a single reply may be late.
 ///
-/// Who is asked puts off a no for a while: so the kubelet hears at once of a container that becomes ready.
+/// The probed process delays a negative reply for a while, so the kubelet learns at once when the container becomes ready.
 #[must_use]
 pub fn readiness_probe(port: u16, speaks_tls: bool) -> Probe {
     Probe {
@@ -212,7 +212,7 @@ pub fn readiness_probe(port: u16, speaks_tls: bool) -> Probe {
     }
 }
 
-/// What the kubelet asks a container by HTTP; by TLS if the container speaks it.
+/// An HTTP `GET` for a probe, over TLS if the container uses it.
 #[must_use]
 pub fn get(path: &str, port: u16, speaks_tls: bool) -> HTTPGetAction {
     HTTPGetAction {
@@ -267,7 +267,7 @@ pub fn secret_volume(name: &str, secret: String, keys: &[&str]) -> Volume {
     }
 }
 
-/// An empty directory.
+/// An `emptyDir` volume.
 #[must_use]
 pub fn empty_volume(name: &str, source: EmptyDirVolumeSource) -> Volume {
     Volume {
@@ -277,7 +277,7 @@ pub fn empty_volume(name: &str, source: EmptyDirVolumeSource) -> Volume {
     }
 }
 
-/// A place in a container where a volume appears.
+/// A mount of `volume` at `path`.
 #[must_use]
 pub fn mount(volume: &str, path: &str, read_only: bool) -> VolumeMount {
     VolumeMount {
@@ -288,8 +288,10 @@ pub fn mount(volume: &str, path: &str, read_only: bool) -> VolumeMount {
     }
 }
 
-/// The annotations of a pod: which container `kubectl logs` and `kubectl exec` mean, when the user asked for its restart, and
-/// that its folders are no reason for the cluster autoscaler to keep its node: the disruption budgets say when it may go.
+/// A pod's annotations: the default container for `kubectl logs` and `kubectl exec`, the user's restart request, and the
+/// volume that Velero must skip.
+///
+/// They also mark the `emptyDir` volumes as safe for the cluster autoscaler to evict, because the disruption budgets decide that.
 #[must_use]
 pub fn annotations(
     component: Component,
@@ -323,7 +325,7 @@ pub fn annotations(
     all.into_iter().flatten().collect()
 }
 
-/// A variable of a container.
+/// An environment variable with a literal value.
 #[must_use]
 pub fn variable(name: &str, value: String) -> EnvVar {
     EnvVar {

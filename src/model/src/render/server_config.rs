@@ -1,12 +1,11 @@
-//! The data servers' configuration files and the ConfigMap that holds them.
+//! Renders the data servers' configuration files and the ConfigMap that holds them.
 //!
-//! A server starts as a replica of nothing (its own loopback, where nobody listens) and stays so
-//! until a Duke gives it a role: an empty one that comes back can never be taken for the master.
+//! Every server starts as a replica of a closed loopback port until a Duke assigns its role, so a server that restarts
+//! empty can never be mistaken for the master.
 //!
-//! Each pod has a key of its own in the ConfigMap, which includes one of two texts: the one with
-//! which servers are known to start, or a changed one that a single pod tries first. Each text names
-//! itself by what only a start brings into force, so that a running server can be asked what it was
-//! started with.
+//! Each pod has its own key in the ConfigMap, which includes one of two configurations: the proven one, with which servers
+//! are known to start, or a changed candidate that a single pod tries first. Each configuration contains a name derived
+//! from its startup-only directives, so the operator can ask a running server which one it started with.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,30 +21,30 @@ use crate::api::{
     resolved::{Data, Resolved, Storage},
 };
 
-/// The key of the text with which servers are known to start.
+/// The key of the configuration with which servers are known to start.
 pub const PROVEN: &str = "redis.conf";
-/// The key of the text that one pod tries.
+/// The key of the changed configuration that one pod tries first.
 pub const CANDIDATE: &str = "candidate.conf";
-/// The key that tells agents how many replicas have to follow a master which has not heard the Dukes yet. It is only there while
-/// what a master may lose is bounded.
+/// The key from which agents read how many replicas must follow a master that has not yet heard from the Dukes. It exists
+/// only in durability classes that fence the master.
 pub const FOLLOWERS: &str = "followers";
 /// Where the whole ConfigMap is mounted.
 pub const CONFIG_FOLDER: &str = "/etc/pipeline-config";
 /// Where a pod's own file is mounted.
 pub const CONFIG_FILE: &str = "/etc/pipeline/redis.conf";
-/// Where the Secret of users is mounted.
+/// Where the users Secret is mounted.
 pub const USERS_FOLDER: &str = "/etc/pipeline-users";
-/// Where the data lies.
+/// The data directory.
 pub const DATA_FOLDER: &str = "/data";
-/// The directive that holds a text's name: a server that is no member of a cluster tells it and
-/// makes no other use of it, and nobody can change it while the server runs.
+/// The directive that holds a configuration's name. A server outside Cluster mode reports it but does not use it, and it
+/// cannot be changed at runtime.
 pub const NAME_DIRECTIVE: &str = "cluster-config-file";
 /// Makes an empty replica load a full sync from the socket, without writing it to disk first.
 pub const DISKLESS_LOAD: (&str, &str) = ("repl-diskless-load", "on-empty-db");
 /// Spares the master the CPU time of compressing a full sync. Snapshots get larger.
 pub const NO_COMPRESSION: (&str, &str) = ("rdbcompression", "no");
 
-/// Where server and agent have the data.
+/// The mount of the data directory, which the server and the agent share.
 pub(super) fn data_folder(storage: &Storage) -> VolumeMount {
     let volume = match storage {
         Storage::EmptyDir(_) => "data",
@@ -54,37 +53,37 @@ pub(super) fn data_folder(storage: &Storage) -> VolumeMount {
     pod::mount(volume, DATA_FOLDER, false)
 }
 
-/// What the data pods start with.
+/// The content of the data pods' ConfigMap.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Files {
-    /// The text with which servers are known to start.
+    /// The configuration with which servers are known to start.
     pub proven: String,
-    /// The names of the custom directives that running servers were given.
+    /// The names of the custom directives that were applied to running servers.
     pub live: String,
-    /// The pod that tries another text.
+    /// The pod that tries a changed configuration, if any.
     pub candidate: Option<Candidate>,
-    /// Pods that did not answer when their text was changed: they may have started with the former
-    /// one. By uid.
+    /// The UIDs of pods that did not respond when their configuration changed, and so may have started with the previous one.
     pub outdated: BTreeSet<String>,
     /// How many pods have a file.
     pub pods: u16,
-    /// Whether a master takes writes by a lease, which all the other pods renew until it has heard the Dukes.
+    /// Whether a master needs a lease to accept writes. Until it has heard from the Dukes, all the other pods must renew
+    /// that lease.
     pub is_bounded: bool,
 }
 
-/// A text that one pod tries.
+/// A changed configuration that one pod tries first.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Candidate {
-    /// The pod that has it in its file.
+    /// The pod whose file includes it.
     pub pod: String,
-    /// The pod's uid when it got it: a later pod of the name has started with it.
+    /// The pod's UID when it was given the configuration. A later pod of that name has started with it.
     pub uid: String,
-    /// The text.
+    /// The configuration.
     pub text: String,
 }
 
 impl Files {
-    /// The same text for all pods.
+    /// The spec's configuration for all pods, without a candidate.
     #[must_use]
     pub fn of(resolved: &Resolved) -> Self {
         let data = &resolved.data;
@@ -98,7 +97,7 @@ impl Files {
         }
     }
 
-    /// What a ConfigMap says; nothing if it has no text.
+    /// Reads a live ConfigMap. Returns `None` if it has no proven configuration.
     #[must_use]
     pub fn read(names: &Names, config_map: &ConfigMap) -> Option<Self> {
         let data = config_map.data.as_ref()?;
@@ -130,7 +129,7 @@ impl Files {
         })
     }
 
-    /// The text in a pod's file.
+    /// The configuration that a pod's file includes.
     #[must_use]
     pub fn text_of(&self, pod: &str) -> &str {
         match &self.candidate {
@@ -139,7 +138,7 @@ impl Files {
         }
     }
 
-    /// Writes it into a ConfigMap.
+    /// Replaces a ConfigMap's data and annotations with these files.
     pub fn write(&self, names: &Names, config_map: &mut ConfigMap) {
         let Self {
             proven,
@@ -176,18 +175,18 @@ impl Files {
     }
 }
 
-/// The line by which a server speaks TLS whose pod has what that takes. Others read nothing there.
+/// The `include` line that enables TLS. It matches no file in a pod without the TLS volume.
 fn tls_line() -> String {
     format!("include {}\n", tls::INCLUDED)
 }
 
-/// Whether servers that start with a text speak TLS where they can.
+/// Whether a configuration enables TLS in the pods that have the TLS volume.
 #[must_use]
 pub fn speaks_tls(text: &str) -> bool {
     text.contains(&tls_line())
 }
 
-/// The same text for servers that are to speak TLS.
+/// Adds the TLS `include` to a configuration that lacks it.
 #[must_use]
 pub fn with_tls(text: &str) -> String {
     if speaks_tls(text) {
@@ -196,7 +195,7 @@ pub fn with_tls(text: &str) -> String {
     format!("{text}{}", tls_line())
 }
 
-/// What the key of a pod's own file ends in.
+/// The suffix of the key of a pod's own file.
 const SUFFIX: &str = ".conf";
 
 pub(super) fn key(pod: &str) -> String {
@@ -207,21 +206,20 @@ fn include(key: &str) -> String {
     format!("include {CONFIG_FOLDER}/{key}\n")
 }
 
-/// The name of a text: the same for all texts with the same directives that only a start brings
-/// into force.
+/// The name of a configuration. Configurations with the same startup-only directives have the same name.
 #[must_use]
 pub fn name_of(text: &str) -> String {
     let lines: Vec<String> = text
         .lines()
         .filter_map(|line| directive::parse(line).ok().flatten())
         .filter(|directive| directive::needs_restart(&directive.name))
-        // As it is written: quotes decide whether a server starts with it.
+        // Use the line as written, because its quoting decides whether a server starts.
         .map(|directive| directive.line)
         .collect();
     format!("start-{}.conf", hash::digest(lines.join("\n").as_bytes()))
 }
 
-/// The name that a server tells, if it was started with a text that has one.
+/// The configuration name that a server reports, if it started with a named configuration.
 #[must_use]
 pub fn told_name(config: &BTreeMap<String, String>) -> Option<&str> {
     let name = config.get(NAME_DIRECTIVE)?.rsplit('/').next()?;
@@ -263,7 +261,7 @@ fn directives(data: &Data, role: &str) -> String {
          aclfile {USERS_FOLDER}/users.acl\n\
          include {USERS_FOLDER}/replication.conf\n"
     );
-    // Behind the port, which it may close.
+    // After the `port` line, because the TLS file may close that port.
     let tls = data.speaks_tls.then(tls_line);
     let is_custom = |name: &str| data.custom.iter().any(|directive| directive.name == name);
     let ours = OURS

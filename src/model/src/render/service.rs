@@ -1,11 +1,10 @@
-//! The Services of a Pipeline.
+//! Renders the Services of a Pipeline.
 //!
-//! All of them select pods by labels, so that a pod that dies leaves them while no operator runs.
+//! All of them select pods by label, so a dead pod leaves them even while no operator runs.
 //!
-//! `pipeline-<NAME>` selects the master by its role label, and has ports besides that lead to other
-//! pods. The target ports have names: where a selected pod has no port of that name, Kubernetes
-//! leaves this port out of the slices it makes. The ports of the Dukes and the exporters have
-//! targets that no pod has, so that they lead only where our own slices say ([`self::slice`]).
+//! `pipeline-<NAME>` selects the master by its role label, but also has ports for the Dukes and the exporters. Kubernetes
+//! omits a port from its own EndpointSlices if the selected pod has no container port with the target's name. Those two
+//! ports therefore target names that no pod has, and route only through the operator's slices ([`self::slice`]).
 
 use k8s_openapi::{
     api::core::v1::{Service, ServicePort, ServiceSpec},
@@ -27,7 +26,7 @@ pub mod slice;
 
 /// Name of the port of the data servers.
 pub const REDIS: &str = "redis";
-/// Name of the port on which the data servers speak TLS.
+/// Name of the TLS port of the data servers.
 pub const REDIS_TLS: &str = "redis-tls";
 /// Name of the port of the Dukes.
 pub const DUKE: &str = "duke";
@@ -39,12 +38,12 @@ pub const POD_NAME: &str = "statefulset.kubernetes.io/pod-name";
 
 /// The target of the Dukes' port of `pipeline-<NAME>`: a name that no container's port has.
 const NO_POD_DUKE: &str = "no-pod-duke";
-/// The same for the exporters' port: the master's pod has a port `metrics` and would be there twice.
+/// The target of the exporters' port. With the target `metrics`, the master's pod would be listed twice.
 const NO_POD_METRICS: &str = "no-pod-metrics";
 /// The role that a Service with hostnames selects. Without any selector, Kubernetes would keep and mirror its last endpoints.
 const NO_POD_ROLE: &str = "no-pod";
 
-/// The one address of the whole group.
+/// The group's main Service, `pipeline-<NAME>`.
 #[must_use]
 pub fn data(resolved: &Resolved) -> Service {
     let mut ports = vec![
@@ -74,7 +73,7 @@ pub fn data(resolved: &Resolved) -> Service {
     with_options(service, &resolved.services.master)
 }
 
-/// The replicas, by their role label. One that is not in sync is not ready, and left out.
+/// The Service that selects the replicas by their role label. A replica that is out of sync is not Ready, and so is left out.
 #[must_use]
 pub fn replicas(resolved: &Resolved) -> Service {
     let name = resolved.names.replicas_service();
@@ -82,7 +81,8 @@ pub fn replicas(resolved: &Resolved) -> Service {
     with_options(service, &resolved.services.replicas)
 }
 
-/// The Dukes. Those without memory of their group are not ready and left out, as are those that the group has lost.
+/// The Service of the Dukes. It omits Dukes without election state, which are not Ready, and those that are partitioned
+/// from the group.
 #[must_use]
 pub fn duke(resolved: &Resolved) -> Service {
     let name = resolved.names.duke();
@@ -109,7 +109,7 @@ pub(super) fn with_fallback(mut service: Service, reads_from_master: bool) -> Se
     service
 }
 
-/// Makes a stamped Service ignore readiness, if it selects the Dukes.
+/// Makes a rendered Service ignore readiness if it selects the Dukes, and updates its hash.
 pub fn publish_unready_dukes(service: &mut Service) {
     if let Some(spec) = service
         .spec
@@ -122,7 +122,7 @@ pub fn publish_unready_dukes(service: &mut Service) {
     }
 }
 
-/// Makes the stamped Service of a single data pod select that pod only if it is labelled as the master.
+/// Makes the Service of a single data pod select that pod only if it is labelled as the master, and updates its hash.
 pub fn restrict_to_master(service: &mut Service) {
     let selector = service.spec.as_mut().and_then(|it| it.selector.as_mut());
     if let Some(selector) = selector.filter(|it| it.contains_key(POD_NAME)) {
@@ -199,7 +199,8 @@ fn with_options(mut service: Service, options: &ServiceOptions) -> Service {
     service
 }
 
-/// The data pods' own names, ready or not: a peer is found by its name before it is ready.
+/// The headless Service that gives each data pod a DNS name. It includes unready pods, so that peers can resolve a pod
+/// before it is Ready.
 #[must_use]
 pub fn pods(resolved: &Resolved) -> Service {
     service(

@@ -1,4 +1,6 @@
-//! Everything that is rendered differently for a shard. A function that takes `Resolved` is neutral for other Pipelines.
+//! Everything that is rendered differently for a shard, whose servers run in Cluster mode.
+//!
+//! Functions that take [`Resolved`] change nothing for a Pipeline that is not a shard.
 
 use std::net::SocketAddr;
 
@@ -31,10 +33,10 @@ pub const PLACEHOLDER: &str = "placeholder";
 const STATE_VOLUME: &str = "cluster-state";
 pub(super) const STATE_FOLDER: &str = "/run/cluster";
 
-/// The lines that redis.conf has in place of `replicaof`, with which a server in Cluster mode does not start.
+/// The lines that replace `replicaof` in redis.conf, because a server in Cluster mode does not start with that directive.
 ///
-/// Only the Dukes replace a master. The operator uses two `DEBUG` subcommands to delay a migration's cut-over, and no
-/// other user may run that command.
+/// Cluster failover is off, since only the Dukes replace a master. The operator uses two `DEBUG` subcommands to delay a
+/// migration's cut-over, and no other user may run that command.
 pub(super) fn cluster_lines(speaks_tls: bool) -> String {
     let lines = format!(
         "cluster-enabled yes\n\
@@ -147,7 +149,7 @@ pub(super) fn all_but_bus(known: &[u16]) -> NetworkPolicyIngressRule {
 /// What the user `default` may read besides [`rights::CLUSTER_CLIENT`]. Other users may be limited to some keys.
 const KEY_LISTING: &str = "+cluster|countkeysinslot +cluster|getkeysinslot +cluster|slot-stats";
 
-/// What follows the rights of the user `default`, which is granted `rules`.
+/// The rules to append for the user `default` in a shard, given the `rules` that it is granted.
 pub(super) fn client_rights(resolved: &Resolved, rules: &str) -> String {
     if resolved.shard.is_none() {
         String::new()

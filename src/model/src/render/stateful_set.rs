@@ -1,7 +1,7 @@
-//! The data pods.
+//! Renders the data pods' StatefulSet.
 //!
-//! The operator replaces them itself, one by one and the master last (`OnDelete`); they start all
-//! at once (`Parallel`), for none needs another to be there first.
+//! The update strategy is `OnDelete`, because the operator replaces pods itself, one at a time and the master last. Pods
+//! start in parallel, because none depends on another.
 
 use k8s_openapi::{
     api::{
@@ -29,7 +29,7 @@ use crate::api::{
     resolved::{Claim, Resolved, Storage},
 };
 
-/// The volumes that are ours, but for that of the data.
+/// The volume names that the operator uses, apart from the data volume.
 pub const VOLUMES: [&str; 7] = [
     agent::NAME,
     agent::SHARED,
@@ -77,7 +77,7 @@ pub fn stateful_set(resolved: &Resolved) -> StatefulSet {
     }
 }
 
-/// Volumes go with the Pipeline only if the spec says so, and never by scaling in alone.
+/// The PVC retention policy. PVCs are deleted with the Pipeline only if the spec asks for that, and never by a scale-down alone.
 #[must_use]
 pub fn retention(keep: bool) -> StatefulSetPersistentVolumeClaimRetentionPolicy {
     let deleted = if keep { "Retain" } else { "Delete" };
@@ -93,8 +93,8 @@ pub fn requested_size(claim: &PersistentVolumeClaimSpec) -> Option<&Quantity> {
     claim.resources.as_ref()?.requests.as_ref()?.get("storage")
 }
 
-/// The template of the volume claims. It cannot be changed in a StatefulSet, so it has nothing of ours
-/// but the record of the defaults, which never changes. Kubernetes itself labels the claims with the selector's labels.
+/// The volume claim template. It is immutable, so the operator adds only the record of the defaults, which never changes.
+/// Kubernetes itself adds the selector's labels to the PVCs.
 fn claim_template(claim: &Claim, resolved: &Resolved) -> PersistentVolumeClaim {
     let Claim {
         name,
@@ -154,9 +154,9 @@ fn server(resolved: &Resolved) -> Container {
     }
     ports.push(pod::port(agent::NAME, AGENT_PORT));
     container.ports = Some(ports);
-    // A server listens while it loads its data: opening a connection tells that the process lives,
-    // and never more than that. The probe sends no request: a restart may cost the data, and must not follow from a
-    // certificate that cannot be read or a port that strangers crowd, which would strike all pods at once.
+    // A server listens while it loads its data, so a TCP connection shows only that the process is alive. The probe sends
+    // no request, because a restart may lose the data. An unreadable certificate or a flood of unauthenticated clients
+    // would otherwise restart all pods at once.
     container.liveness_probe = Some(pod::tcp_probe(lives_at, 10, 6));
     container.readiness_probe = Some(agent::readiness(data.speaks_tls));
     container.lifecycle = Some(agent::lifecycle());
@@ -187,8 +187,8 @@ fn server(resolved: &Resolved) -> Container {
 /// The variable by which a pod finds its own file.
 const POD_NAME: &str = "POD_NAME";
 
-/// A server's command with its file by the path that has the pod's name in it. Servers tell that path, so that Dukes know a
-/// master that is back from another pod that has come to its address.
+/// Replaces the configuration file in a server's command with a path that contains the pod's name. Servers report that
+/// path, which lets the Dukes distinguish a restarted master from another pod that has taken its address.
 fn with_own_path(command: &[String]) -> Vec<String> {
     let own = format!("{}/$({POD_NAME}).conf", server_config::CONFIG_FOLDER);
     let words = command.iter();
@@ -197,7 +197,7 @@ fn with_own_path(command: &[String]) -> Vec<String> {
         .collect()
 }
 
-/// The pod's own key of the ConfigMap at the same path in all pods, for scripts that start the server.
+/// Mounts the pod's own key of the ConfigMap at the same path in all pods, for scripts that start the server.
 fn own_file() -> VolumeMount {
     VolumeMount {
         sub_path_expr: Some(format!("$({POD_NAME}).conf")),

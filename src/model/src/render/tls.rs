@@ -1,9 +1,8 @@
-//! The Secret that a group's pods mount to speak TLS, and what servers and Dukes read in it.
+//! Renders the Secret that a group's pods mount for TLS, including the directives that servers and Dukes read from it.
 //!
-//! Certificates, whom to trust, and how far the group relies on that stand together, because the
-//! kubelet swaps all files of a Secret at once: a server that starts never finds half of a change.
-//! The files that servers name are called after their content. So a running server, asked for its
-//! configuration, tells which certificate it has read.
+//! The certificate, the trusted CAs and the TLS mode are in one Secret, because the kubelet replaces all files of a Secret
+//! atomically. A starting server therefore never sees half of a change. The certificate files are named after a hash of
+//! their content, so `CONFIG GET` on a running server shows which certificate it has loaded.
 
 use std::collections::BTreeMap;
 
@@ -23,47 +22,47 @@ pub mod certificate;
 pub const VOLUME: &str = "tls";
 /// Where it is mounted.
 pub const FOLDER: &str = "/etc/pipeline-tls";
-/// What data servers include. A pod that was made without this folder includes nothing.
+/// The pattern that data servers include. It matches nothing in a pod that was created without this folder.
 pub const INCLUDED: &str = "/etc/pipeline-tls/server*.conf";
 /// The file that Dukes read.
 pub const DUKE_FILE: &str = "/etc/pipeline-tls/duke.conf";
 
-/// Key of both Secrets: a certificate.
+/// Key of the TLS Secret and the CA Secret: the certificate.
 pub const CERTIFICATE: &str = "tls.crt";
-/// Key of both Secrets: its private key.
+/// Key of the TLS Secret and the CA Secret: the private key.
 pub const KEY: &str = "tls.key";
-/// Key of both Secrets: whom to trust.
+/// Key of the TLS Secret and the CA Secret: the trusted CAs.
 pub const AUTHORITY: &str = "ca.crt";
-/// Key of the authority's Secret: its last day.
+/// Key of the CA Secret: the CA's expiry date.
 pub const EXPIRES: &str = "expires";
 /// The directives for data servers.
 const SERVER_CONF: &str = "server.conf";
-/// Where a server listens for its agent if its ports may speak nothing but TLS.
+/// The Unix socket on which a server listens for its agent, because its ports may accept only TLS.
 pub const SOCKET: &str = "/launch/server.sock";
 /// The directives for Dukes.
 const DUKE_CONF: &str = "duke.conf";
-/// The names of which a server's or Duke's certificate has to hold one, for agents, and for Dukes, who look for them
-/// beside their directives.
+/// The file with the host names of which a server's or Duke's certificate must have one. Agents read it, and Dukes look for
+/// it next to their directives.
 const DUKE_NAMES: &str = "duke.names";
 /// The type of Secrets with a certificate and its key.
 const TYPE: &str = "kubernetes.io/tls";
 const HEAD: &str = "# Made by the pipeline-operator, which overwrites changes.\n";
 
-/// What the pods of a group have to speak TLS.
+/// The TLS material and settings of a group's pods.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Bundle {
     /// What every server and Duke presents, to clients and to each other.
     pub certificate: Certificate,
-    /// The certificates of all authorities that are trusted, each by itself.
+    /// The certificates of all trusted CAs, one per string.
     pub authorities: Vec<String>,
-    /// Whether clients show a certificate.
+    /// Whether clients must present a certificate.
     pub client_auth: ClientAuth,
-    /// How far the group relies on TLS.
+    /// The TLS mode: offered to clients, also used within the group, or required.
     pub encryption: Encryption,
 }
 
 impl Bundle {
-    /// When its certificate runs out, or the last of its authorities if that is sooner.
+    /// When the certificate expires, or the longest-lived CA if that is sooner.
     #[must_use]
     pub fn expiry(&self) -> Option<Timestamp> {
         let own = self.certificate.expiry()?;
@@ -72,7 +71,7 @@ impl Bundle {
         Some(last.map_or(own, |last| last.min(own)))
     }
 
-    /// What its files are called, but for their endings.
+    /// The base name of the bundle's files, which is a hash of their content.
     #[must_use]
     pub fn id(&self) -> String {
         let Certificate { chain, key } = &self.certificate;
@@ -84,7 +83,7 @@ impl Bundle {
         )
     }
 
-    /// The directives that name the files. A server takes all of them or none.
+    /// The directives that name the files. A server must get all of them at once.
     #[must_use]
     pub fn files(&self) -> [(&'static str, String); 3] {
         let id = self.id();
@@ -95,7 +94,7 @@ impl Bundle {
         ]
     }
 
-    /// The directives that need no files.
+    /// The directives that name no file.
     #[must_use]
     pub fn switches(&self) -> [(&'static str, String); 4] {
         let plain = match self.encryption {
@@ -153,7 +152,7 @@ impl Bundle {
         secret(resolved, resolved.names.tls_secret(), data.into())
     }
 
-    /// Reads what [`Self::secret`] wrote; nothing from a Secret that somebody has damaged.
+    /// Reads a Secret that [`Self::secret`] rendered. Returns `None` if it has been damaged.
     #[must_use]
     pub fn read(secret: &Secret) -> Option<Self> {
         let conf = text(secret, SERVER_CONF)?;
@@ -178,13 +177,13 @@ impl Bundle {
             client_auth,
             encryption,
         };
-        // Who changes one of the files leaves the names of the others behind.
+        // An edit of one of the files makes the content hash differ from the file names.
         let is_whole = value("tls-cert-file") == Some(read.files()[1].1.as_str());
         is_whole.then_some(read)
     }
 }
 
-/// How far a server relies on TLS, by the values of `port` and `tls-replication`.
+/// A server's TLS mode, derived from its `port` and `tls-replication`.
 #[must_use]
 pub fn relied_on(port: &str, replication: &str) -> Encryption {
     match (port, replication) {
@@ -194,8 +193,8 @@ pub fn relied_on(port: &str, replication: &str) -> Encryption {
     }
 }
 
-/// The Secret with the authority that the operator keeps. No pod mounts it. Clients read there whom to trust: while the
-/// authority is being replaced, the one before, too.
+/// The Secret with the operator's CA for the group. No pod mounts it. Clients read the CAs to trust from its `ca.crt`,
+/// which also has the previous CA during a rotation.
 #[must_use]
 pub fn authority_secret(resolved: &Resolved, authority: &Authority, trusted: &[String]) -> Secret {
     let Authority {

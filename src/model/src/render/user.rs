@@ -1,7 +1,7 @@
-//! The users of a Pipeline's servers: their passwords, their rights, and the Secret that holds both.
+//! Renders the ACL users of a Pipeline's servers, and the Secret that holds their passwords and permissions.
 //!
-//! Everything derived from passwords is rendered anew each time. Data servers see hashes, and in clear text only the
-//! password that replicas show to their master, and that of the agent in their container; each other reader gets its own files.
+//! Everything derived from passwords is rendered from scratch each time. Each reader mounts only its own files. The
+//! server's container gets hashes, and only two passwords in clear text: the replication password and its agent's.
 
 use std::collections::BTreeMap;
 
@@ -29,17 +29,17 @@ mod identity;
 pub mod password;
 pub mod rotation;
 
-/// Key of the Secret: the servers' users, with the hashes of their passwords.
+/// Key of the Secret: the servers' ACL file, with password hashes.
 pub const USERS_ACL: &str = "users.acl";
-/// Key of the Secret: how a replica shows itself to its master.
+/// Key of the Secret: the `masteruser` and `masterauth` directives.
 pub const REPLICATION_CONF: &str = "replication.conf";
 /// Key of the Secret: the exporter's password in the form it reads.
 pub const EXPORTER_JSON: &str = "exporter.json";
 
-/// Key of the Secret: the hashes of clients' passwords, by which Dukes that ask for one let them in.
+/// Key of the Secret: the hashes of the client passwords, for Dukes that require a login.
 pub const CLIENTS: &str = "clients.sha256";
 
-/// The rights of ordinary clients: all data, and nothing that takes the group over ([`rights::DENIED`]).
+/// The permissions of ordinary clients: all data, but none of the commands that could take over the group ([`rights::DENIED`]).
 fn client_rights(reads_config: bool) -> String {
     let (bounds, reading) = (rights::bounds(), rights::config_get(reads_config));
     format!("~* &* +@all {bounds} {reading} +config|help +config|resetstat")
@@ -72,32 +72,38 @@ pub fn restricted(resolved: &Resolved, access: &ClientAccess) -> Option<Applicat
     })
 }
 
-/// The rights of the Dukes: watching, giving roles, holding writes while the master is moved, and having the last copy saved.
+/// The Dukes' permissions: monitoring, assigning roles, pausing writes during a switchover, and saving the last copy of the data.
 const DUKE_RIGHTS: &str = "+ping +info +multi +exec +replicaof +client|kill +client|setname \
      +client|pause +client|unpause +client|no-evict +bgsave";
 
-/// The rights of a replica at its master: following. Valkey asks for a copy by `SYNC` where it takes that by a second
-/// connection (`dual-channel-replication-enabled`). A replica's `PING` comes before its login. Backups use this user, and read `INFO`.
+/// A replica's permissions at its master. Valkey uses `SYNC` for a full sync over a second connection
+/// (`dual-channel-replication-enabled`). `PING` is not needed, because a replica sends it before it logs in. Backups also
+/// use this user, and read `INFO`.
 const REPLICA_RIGHTS: &str = "+psync +sync +replconf +info +client|no-evict";
 
-/// The rights of the operator: watching, applying configuration and the users of clients, and seeding a
-/// group.
+/// The operator's permissions: monitoring, applying configuration and ACL users, and bootstrapping a group.
 const OPERATOR_RIGHTS: &str =
     "+info +config|get +config|set +acl|list +acl|setuser +acl|deluser +replicaof +client|no-evict";
 
-/// The rights of the exporter: reading what it shows.
+/// The exporter's permissions: reading the data for its metrics.
 const EXPORTER_RIGHTS: &str = "+info +config|get +client|setname +slowlog|get \
      +slowlog|len +latency|latest +latency|histogram";
 
-/// The rights of the agent: seeing whether its server is there, who it is and who follows it; when that was deposed,
-/// having it leave its address to the agent for a while, and its clients come again; and holding the writes of a
-/// master that nobody stands by any more; finding Dukes to whom no Service leads among the clients; asking whether it
-/// encrypts, to do the same, and how often its master is to be heard; passing changed passwords on; flushing an oversized
-/// script cache; starting snapshots and AOF rewrites; and returning unused memory to the kernel.
+/// The agent's permissions, which it uses to:
+///
+/// - check that its server is running, and read its role and replicas;
+/// - make a deposed master release its address to the agent for a while, and make its clients reconnect;
+/// - pause writes on a master that has lost the support of its group;
+/// - find Dukes in the client list when no Service routes to them;
+/// - read whether the server uses TLS, to do the same, and how often its master pings;
+/// - apply changed passwords;
+/// - flush an oversized script cache;
+/// - start snapshots and AOF rewrites;
+/// - return unused memory to the kernel.
 const AGENT_RIGHTS: &str = "+ping +info +role +config|get +config|set +client|kill +client|list +client|pause \
      +acl|list +acl|setuser +client|no-evict +script|flush +bgsave +bgrewriteaof +memory|purge";
 
-/// The servers' users as an ACL file: the group's own, and those of applications by their names.
+/// The servers' ACL file: the user `default`, the system users and the application users.
 #[must_use]
 pub fn users_acl(
     passwords: &Passwords,
@@ -120,7 +126,7 @@ pub fn users_acl(
         (Identity::Agent, AGENT_RIGHTS),
     ] {
         let user = identity.key();
-        // Nobody has passwords before the file gives them.
+        // Skip `resetpass`, because a user in the file starts without passwords.
         let hashes = passwords.access(identity).rules().split_off(1).join(" ");
         lines.push(format!(
             "user {user} on {hashes} resetkeys resetchannels -@all {rights}\n"
@@ -131,7 +137,7 @@ pub fn users_acl(
     lines.concat()
 }
 
-/// Who may log in as an ordinary client according to the ACL file in a Secret.
+/// The passwords of the user `default`, according to the ACL file in a Secret.
 #[must_use]
 pub fn access_in_force(secret: &Secret) -> Option<ClientAccess> {
     let acl = std::str::from_utf8(&secret.data.as_ref()?.get(USERS_ACL)?.0).ok()?;
@@ -148,14 +154,13 @@ pub fn exporter_address(speaks_tls: bool) -> String {
     }
 }
 
-/// The exporter's password file: a password by address.
+/// The exporter's password file, which maps addresses to passwords.
 ///
-/// Older exporters look for the address as they were given it (1.45 does), newer ones for the
-/// address with the user in it (1.69 does). Either stays the default user without a word when it
-/// finds nothing, so both are there.
+/// Older exporters, such as 1.45, look up the address as given. Newer ones, such as 1.69, look it up with the user name
+/// included. Both silently fall back to the user `default` if they find no entry, so the file has both forms.
 fn exporter_json(password: &str, speaks_tls: bool) -> String {
     let user = Identity::Exporter.key();
-    // A pod that was made before its group spoke TLS looks for the plain address.
+    // A pod created before the group enabled TLS looks up the plaintext address.
     let ways = [false, true].into_iter().filter(|tls| speaks_tls || !tls);
     let entries = ways.flat_map(|tls| {
         let address = exporter_address(tls);
@@ -165,7 +170,7 @@ fn exporter_json(password: &str, speaks_tls: bool) -> String {
     format!("{{{}}}\n", entries.collect::<Vec<_>>().join(","))
 }
 
-/// Who may ask Dukes for the master, as they read it: a hash a line, or one word if anybody may.
+/// The Dukes' list of client passwords: one hash per line, or `nopass` if clients need none.
 fn client_list(clients: &ClientAccess) -> String {
     match clients {
         ClientAccess::Open => "nopass\n".to_owned(),
@@ -173,7 +178,8 @@ fn client_list(clients: &ClientAccess) -> String {
     }
 }
 
-/// The same for Dukes with users of their own, who have lines of the form `USER HASH`. These Dukes are never open.
+/// Like [`client_list`], for Dukes with their own users, whose lines have the form `USER HASH`. These Dukes always require
+/// a password.
 pub(super) fn list_with(clients: &ClientAccess, users: &BTreeMap<String, ClientAccess>) -> String {
     let named = users.iter().map(|(name, it)| (format!("{name} "), it));
     let mut lines = Vec::new();
@@ -185,7 +191,7 @@ pub(super) fn list_with(clients: &ClientAccess, users: &BTreeMap<String, ClientA
     lines.concat()
 }
 
-/// The passwords by which the Dukes know a user of their own, according to the Secret.
+/// The password hashes of a user in `spec.duke.users`, according to the Secret.
 #[must_use]
 pub fn duke_access_in_force(secret: &Secret, name: &str) -> ClientAccess {
     let list = super::tls::text(secret, CLIENTS).unwrap_or_default();
@@ -223,7 +229,7 @@ pub fn secret(
         acl = acl.replacen(AGENT_RIGHTS, &format!("{AGENT_RIGHTS} +replicaof"), 1);
     }
     data.insert(USERS_ACL.to_owned(), shard::users_acl(resolved, acl));
-    // Also where Dukes ask nobody: those that did until now have it mounted.
+    // Written even if the Dukes require no login, because Dukes that did until now still mount this key.
     data.insert(CLIENTS.to_owned(), client_list(clients));
     let replica = Identity::Replica;
     let of_shard = resolved.shard.as_ref().map(|it| replication_user(it.index));
@@ -248,7 +254,7 @@ pub fn secret(
     )
 }
 
-/// The same Secret once more, after somebody deleted it while nothing can be rendered from the spec.
+/// Recreates the Secret from its last known content, if it was deleted while the spec cannot be rendered.
 #[must_use]
 pub fn secret_again(resolved: &Resolved, lost: &Secret) -> Secret {
     with_data(resolved, lost.data.clone().unwrap_or_default())

@@ -1,11 +1,11 @@
-//! The container that leaves a copy of the agent's program in a volume, for the server's container to be started by.
+//! Renders the `installer` container, which copies the agent's binary to a volume from which the server's container starts it.
 //!
-//! It is the pod's first container, and the kubelet starts no other before its `postStart` hook has made the copy. After that
-//! it only forwards clients when a master's container is killed.
+//! It is the pod's first container, and the kubelet starts no other until its `postStart` hook has made the copy. After
+//! that, it only forwards clients when a master's container is killed.
 //!
-//! An init container would be plainer, and has every start of a pod take a second longer: kubelets look once
-//! a second for containers that have ended. If its image cannot be pulled the kubelet tries the others all the same, in vain,
-//! with growing pauses.
+//! An init container would be simpler, but would add a second to every pod start, because the kubelet checks for finished
+//! containers only once a second. The drawback is that, if the installer's image cannot be pulled, the kubelet still starts
+//! the other containers, which fail and go into back-off.
 
 use std::collections::BTreeMap;
 
@@ -22,17 +22,17 @@ use crate::{
 
 /// The container's name.
 pub(crate) const NAME: &str = "installer";
-/// The agent's program in its image.
+/// The path of the agent's binary in its image.
 const PROGRAM: &str = "/duke-agent";
-/// What it requests. It works only while nothing else in its pod does.
+/// The CPU request. The installer works only while the pod's other containers do not.
 const CPU: &str = "1m";
-/// The same where what is requested is also the limit: less would have the server wait for seconds.
+/// The CPU request in a Guaranteed pod, where it is also the limit. A lower limit would delay the server's start by seconds.
 const CPU_GUARANTEED: &str = "50m";
 const MEMORY: &str = "2Mi";
 const MEMORY_MAX: &str = "32Mi";
 
-/// The container. Its image is the operator's, whatever image the Pipeline's Dukes have: a Duke of
-/// another image, or of one that is not there, is no reason to take a data pod away.
+/// The container. It uses the operator's Duke image and ignores `spec.duke.image`, so that a changed or missing image there
+/// never takes down a data pod.
 #[must_use]
 pub fn container(data: &resolved::Data) -> Container {
     let asked = data.installer_resources.clone();
@@ -61,8 +61,8 @@ pub fn container(data: &resolved::Data) -> Container {
     container
 }
 
-/// Little. Where the server's requests and limits are the same, the installer's are, too: a pod is of
-/// the class *Guaranteed* only if that holds for all its containers.
+/// Minimal resources. If the server's requests equal its limits, so do the installer's, because a pod is
+/// Guaranteed only if that holds for all of its containers.
 fn resources(server: &ResourceRequirements) -> ResourceRequirements {
     let quantities = |pairs: &[(&str, &str)]| -> BTreeMap<String, Quantity> {
         let quantity = |(name, text): &(&str, &str)| ((*name).to_owned(), Quantity((*text).into()));
@@ -84,7 +84,7 @@ fn resources(server: &ResourceRequirements) -> ResourceRequirements {
     }
 }
 
-/// Whether CPU and memory have limits, and no other requests: what is limited alone is requested, too.
+/// Whether CPU and memory both have limits, and requests that equal them. An absent request defaults to the limit.
 fn is_guaranteed(resources: &ResourceRequirements) -> bool {
     let of = |quantities: &Option<BTreeMap<String, Quantity>>, name: &str| {
         quantities.as_ref().and_then(|all| all.get(name)).cloned()

@@ -1,6 +1,6 @@
-//! The metrics exporter, beside a data server or a Duke.
+//! Renders the metrics exporter sidecar of a data server or a Duke.
 //!
-//! It has no readiness probe: its pod is out of its Services only while the exporter does not run.
+//! It has no readiness probe, so it makes its pod unready only while its container is not running.
 
 use k8s_openapi::{
     api::core::v1::{Container, EnvVar, HTTPGetAction, Probe, VolumeMount},
@@ -13,12 +13,12 @@ use crate::{
     render::{pod, service, tls, user},
 };
 
-/// Name of its container, of its volume, and of its port beside a Duke, which has metrics of its own.
+/// The name of its container and volume. In a Duke's pod, where the Duke has the port `metrics`, also the name of its port.
 pub const NAME: &str = "exporter";
 /// Where it finds its password.
 const FOLDER: &str = "/etc/exporter";
 
-/// Beside a data server, at which it has a user of its own.
+/// The sidecar of a data server, where it logs in as its own ACL user.
 #[must_use]
 pub fn of_server(exporter: &Exporter, speaks_tls: bool) -> Container {
     let variables = vec![
@@ -33,7 +33,7 @@ pub fn of_server(exporter: &Exporter, speaks_tls: bool) -> Container {
     container(exporter, speaks_tls, service::METRICS, variables, mounts)
 }
 
-/// Beside a Duke, which it asks as any client does.
+/// The sidecar of a Duke, which it queries like any client.
 #[must_use]
 pub fn of_duke(exporter: &Exporter, speaks_tls: bool) -> Container {
     let scheme = if speaks_tls { "rediss" } else { "redis" };
@@ -52,7 +52,7 @@ fn container(
     if speaks_tls {
         let file = |key: &str| format!("{}/{key}", tls::FOLDER);
         variables.extend([
-            // Nobody else can listen on the pod's own loopback, and the certificate need not name it.
+            // Only this pod can listen on its loopback address, and the certificate need not name that address.
             variable("REDIS_EXPORTER_SKIP_TLS_VERIFICATION", "true".to_owned()),
             variable(
                 "REDIS_EXPORTER_TLS_CLIENT_CERT_FILE",

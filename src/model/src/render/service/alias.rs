@@ -20,7 +20,8 @@ use crate::api::{
 
 /// The cluster IP that an entry's hostnames resolve to. `own` finds a live Service, if it belongs to the group.
 ///
-/// `None` unless the entry's Service does: in another owner's, the slice would divert clients.
+/// Returns `None` unless the entry's Service belongs to the group, because the slice would divert the clients of another
+/// owner's Service.
 #[must_use]
 pub fn address<S: std::ops::Deref<Target = Service>>(
     names: &Names,

@@ -39,7 +39,8 @@ pub(super) fn selector(resolved: &Resolved, ordinal: u16) -> BTreeMap<String, St
 }
 
 fn render(resolved: &Resolved, ordinal: u16, kept_for: Option<&str>) -> Service {
-    // The hostname stands for the pod's address on every client port, so that TLS and the gate can change without this Service.
+    // The hostname replaces the pod's address on every client port, so that TLS and the gate can change without a change to
+    // this Service.
     let ports = vec![
         port(REDIS, REDIS_PORT),
         port(REDIS_TLS, REDIS_TLS_PORT),

@@ -1,11 +1,11 @@
-//! Our endpoint slices of the Service `pipeline-<NAME>`: the Dukes, the exporters, and a new master.
+//! Renders the operator's EndpointSlices for the Service `pipeline-<NAME>`: for the Dukes, the exporters and a new master.
 //!
-//! The master is selected by its label, so that a dead one leaves the Service while no operator
-//! runs; see [`service`]. The slices that Kubernetes makes from that may lag a second behind
-//! a switch: so long ours leads there, too, and it is empty otherwise.
+//! The [`service`] selects the master by label, so that a dead master leaves it even while no operator runs. Kubernetes'
+//! own slices may lag a second behind a master change. The operator's master slice bridges that gap, and is empty
+//! otherwise.
 //!
-//! A pod that is being deleted is left out at once: its address may soon be somebody else's. Only a master stays for that
-//! second, marked as Kubernetes would mark it: proxies lead there while they know of no other.
+//! A terminating pod is dropped at once, because another pod may soon get its address. Only a master stays for that second,
+//! marked as terminating as Kubernetes would mark it, so proxies use it only while they know of no other endpoint.
 
 use std::{net::IpAddr, slice};
 
@@ -26,7 +26,7 @@ use crate::api::{
 };
 use crate::render::{hash, metadata, service};
 
-/// The kind of addresses in a slice. It cannot be changed in a slice that exists.
+/// The address type of a slice. It is immutable in an existing slice.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum AddressFamily {
     /// Addresses like 10.0.0.1.
@@ -46,7 +46,7 @@ impl AddressFamily {
         }
     }
 
-    /// The family of a Service that the API server has accepted: its first one.
+    /// The primary family of a live Service.
     #[must_use]
     pub fn of_service(service: &Service) -> Option<Self> {
         match service
@@ -63,7 +63,7 @@ impl AddressFamily {
         }
     }
 
-    /// The word in a slice.
+    /// The value of a slice's `addressType`.
     #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
@@ -73,12 +73,12 @@ impl AddressFamily {
     }
 }
 
-/// A pod that an endpoint can lead to.
+/// A pod that can be an endpoint.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Endpoint {
     /// The pod's name.
     pub pod: String,
-    /// The pod's identity.
+    /// The pod's UID.
     pub uid: String,
     /// The node it runs on.
     pub node: Option<String>,
@@ -86,7 +86,7 @@ pub struct Endpoint {
     pub address: IpAddr,
     /// Its address of the other family, if it has one.
     pub second_address: Option<IpAddr>,
-    /// Whether the kubelet finds it ready.
+    /// Whether the pod is Ready.
     pub ready: bool,
     /// Whether it is being deleted.
     pub terminating: bool,
@@ -95,18 +95,18 @@ pub struct Endpoint {
 /// The endpoint slices of a Pipeline.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Slices {
-    /// Leads to a new master, or to nobody.
+    /// Routes to a new master, or is empty.
     pub redis: EndpointSlice,
-    /// Leads to the Dukes.
+    /// Routes to the Dukes.
     pub duke: EndpointSlice,
-    /// Leads to the exporters of all data pods, when there are exporters.
+    /// Routes to the exporters of all data pods, if the group has exporters.
     pub metrics: Option<EndpointSlice>,
 }
 
-/// Renders the slices for the pods of the moment.
+/// Renders the slices for the current pods.
 ///
-/// `family` is that of the Service ([`AddressFamily::of_service`]); pods without an address of it are left
-/// out. `master` is a master to which no other slice leads yet.
+/// `family` is that of the Service ([`AddressFamily::of_service`]), and pods without such an address are left out. `master`
+/// is a master that no other slice lists yet.
 #[must_use]
 pub fn slices(
     resolved: &Resolved,
@@ -152,7 +152,7 @@ pub fn slices(
     }
 }
 
-/// Leads the `discoveryPort` of an additional Service to the Dukes. It has no effect until the Service has a port of that name.
+/// Routes the `discoveryPort` of an additional Service to the Dukes. It has no effect until the Service has a port of that name.
 #[must_use]
 pub fn discovery(
     resolved: &Resolved,

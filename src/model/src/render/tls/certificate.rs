@@ -1,4 +1,4 @@
-//! What cert-manager is asked to issue for a group.
+//! Renders the cert-manager `Certificate` of a group.
 
 use std::net::IpAddr;
 
@@ -12,8 +12,8 @@ use crate::{
     render::metadata,
 };
 
-/// What cert-manager is asked to issue and to keep in [`Names::issued_secret`]: a certificate with all names of the group,
-/// for servers that are clients of each other, too.
+/// The `Certificate` that cert-manager issues into [`Names::issued_secret`]. It has all of the group's names, and is valid
+/// for client authentication too, because servers connect to each other.
 ///
 /// [`Names::issued_secret`]: crate::api::names::Names::issued_secret
 #[must_use]

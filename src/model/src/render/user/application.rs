@@ -1,5 +1,4 @@
-//! A user of an application as ACL rules: told to running servers, and kept in the file that starting
-//! ones read.
+//! An application user as ACL rules, which are applied to running servers and stored in the ACL file for starting ones.
 
 use std::collections::BTreeMap;
 
@@ -11,21 +10,21 @@ use crate::{
     render::hash,
 };
 
-/// How the rules of every such user begin: whatever it had before is gone. `reset` alone leaves it the channels that
-/// `acl-pubsub-default` grants.
+/// The first rules of every application user, which discard its previous state. `reset` alone would leave it the channels
+/// that `acl-pubsub-default` grants.
 const BEGIN: &str = "reset on resetchannels ";
 
-/// A user with its passwords, by their hashes, and its rights.
+/// A user's password hashes and permissions.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct ApplicationUser {
-    /// Who may log in as this user.
+    /// The user's passwords.
     pub access: ClientAccess,
-    /// What it may do, as ACL rules with a blank between two.
+    /// Its permissions, as ACL rules separated by spaces.
     pub rights: String,
 }
 
 impl ApplicationUser {
-    /// All rules of the user. A server applies them at once or not at all, and cuts nobody off.
+    /// All rules of the user. A server applies them atomically, without disconnecting its clients.
     #[must_use]
     pub fn rules(&self) -> String {
         let access = self.access.rules().join(" ");
@@ -33,7 +32,7 @@ impl ApplicationUser {
         format!("{BEGIN}{access} {} {revision}", self.rights)
     }
 
-    /// As a server holds it that knows these rules.
+    /// The user as a server reports it once it has these rules.
     #[must_use]
     pub fn held(&self) -> HeldUser {
         HeldUser {
@@ -42,13 +41,13 @@ impl ApplicationUser {
         }
     }
 
-    /// What tells these rights from others.
+    /// A hash that identifies these permissions.
     #[must_use]
     pub fn revision(&self) -> String {
         hash::digest(self.rights.as_bytes())
     }
 
-    /// Reads what [`Self::rules`] wrote; nothing if somebody has changed it.
+    /// Parses the output of [`Self::rules`]. Returns `None` if it has been edited.
     fn from_rules(rules: &str) -> Option<Self> {
         let (before, _) = rules.rsplit_once(' ')?;
         let access = ClientAccess::from_rules(rules);
@@ -61,7 +60,7 @@ impl ApplicationUser {
     }
 }
 
-/// The users of applications that servers know which start now, by name.
+/// The application users in the Secret's ACL file, by name. A server that starts now gets these.
 #[must_use]
 pub fn in_file(secret: &Secret) -> BTreeMap<String, ApplicationUser> {
     let data = secret.data.as_ref();

@@ -1,6 +1,6 @@
-//! Who has a password in a group, and by which name.
+//! The identities that have a generated password in every group, and their keys in the users Secret.
 
-/// Who has a password.
+/// The holder of a generated password.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub enum Identity {
     /// The Dukes, at data servers.
@@ -13,15 +13,15 @@ pub enum Identity {
     Exporter,
     /// A Duke, at other Dukes.
     Peer,
-    /// The agent beside a data server, at that server and at Dukes.
+    /// A data pod's agent, at its server and at the Dukes.
     Agent,
-    /// Ordinary clients, where the spec asks for a password and names none. It is made for every
-    /// Pipeline, so that it stays the same however often the spec changes.
+    /// Ordinary clients, if the spec requires a password but supplies none. The password is generated for every Pipeline,
+    /// so that it stays the same however often the spec changes.
     Client,
 }
 
 impl Identity {
-    /// All of them.
+    /// All identities.
     pub const ALL: [Self; 7] = [
         Self::Duke,
         Self::Replica,
@@ -32,7 +32,7 @@ impl Identity {
         Self::Client,
     ];
 
-    /// Those of the group's own that servers know.
+    /// The system users that exist on data servers.
     pub const AT_SERVERS: [Self; 5] = [
         Self::Duke,
         Self::Replica,
@@ -41,8 +41,7 @@ impl Identity {
         Self::Agent,
     ];
 
-    /// The key of the Secret that holds the password; also the name of the servers' user, but for
-    /// clients'.
+    /// The key of the Secret that holds the password. Except for [`Self::Client`], it is also the user name.
     #[must_use]
     pub fn key(self) -> &'static str {
         match self {
@@ -56,7 +55,7 @@ impl Identity {
         }
     }
 
-    /// Whether Dukes and agents read the key, who take several passwords, one a line.
+    /// Whether the key may hold several passwords, one per line. That is true of the keys that Dukes and agents read.
     pub(super) fn may_have_lines(self) -> bool {
         match self {
             Self::Agent | Self::Duke | Self::Operator | Self::Peer => true,

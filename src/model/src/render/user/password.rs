@@ -1,7 +1,8 @@
-//! The passwords of a group's own users, and what a Secret says of them.
+//! Generates, recovers and rotates the passwords of a group's system users.
 //!
-//! A password is made once and kept, whatever somebody writes over it: running servers go on with it, so another one would
-//! lock everybody out. The Secret holds each twice, once for its reader and once among all that are in force.
+//! A password is generated once and then kept, even if the Secret is edited. Running servers still use the old value, so
+//! adopting another would lock out the whole group. The Secret therefore holds each password twice: under its own key, and
+//! in a list of all active passwords.
 
 use std::{collections::BTreeMap, fmt};
 
@@ -24,17 +25,17 @@ pub use self::written::{IN_FORCE_JSON, Written};
 
 /// How many random bytes [`Passwords::complete`] takes.
 pub const RANDOM_BYTES: usize = BYTES * Identity::ALL.len();
-/// How many random bytes make one password.
+/// The number of random bytes in one password.
 const BYTES: usize = 32;
 
-/// Where passwords may be known from; the first that has a user's is believed.
+/// The sources of existing passwords, in order of precedence.
 #[derive(Clone, Copy, Default)]
 pub struct Known<'a> {
-    /// Those that are in use.
+    /// The passwords that this operator is already using.
     pub in_use: Option<&'a Passwords>,
-    /// What the Secret of all users says.
+    /// The content of the users Secret.
     pub users: Option<&'a Written<'a>>,
-    /// The Secret that tells clients theirs.
+    /// The Secret with the generated client password.
     pub client: Option<&'a Secret>,
 }
 
@@ -44,12 +45,12 @@ impl fmt::Debug for Known<'_> {
     }
 }
 
-/// The passwords of a Pipeline's system users, none of them ever printed.
+/// The passwords of a Pipeline's system users. `Debug` output omits them.
 #[derive(Clone, Default, Eq, PartialEq)]
 pub struct Passwords {
-    /// With which everybody logs in.
+    /// The password with which each user logs in.
     present: BTreeMap<Identity, String>,
-    /// How far their change is, and which others are valid for that.
+    /// The state of the rotation, including the other passwords that are valid during it.
     rotation: Rotation,
 }
 
@@ -60,10 +61,10 @@ impl fmt::Debug for Passwords {
 }
 
 impl Passwords {
-    /// Takes the passwords that are in use, then those that a Secret has, and makes the rest from random bytes.
+    /// Takes the passwords that are in use, then those in the Secrets, and generates the rest from `random`.
     ///
-    /// What could not stand in a configuration file unquoted is no password and made anew. Those in use give way to a
-    /// Secret that was written later: another operator has gone on with their change.
+    /// A value that would need quoting in a configuration file is replaced by a new password. A Secret with a later
+    /// rotation revision overrides the passwords in use, because another operator has advanced the rotation.
     #[must_use]
     pub fn complete(known: Known<'_>, random: &[u8; RANDOM_BYTES]) -> Self {
         let Known {
@@ -94,11 +95,11 @@ impl Passwords {
         }
     }
 
-    /// The keys in which a Secret has another password than these, or has lost it.
+    /// The keys of the Secret whose password is missing or differs from these.
     #[must_use]
     pub fn keys_that_differ(&self, present: &Written<'_>) -> Vec<&'static str> {
         let held = |key: &str| Some(present.secret.data.as_ref()?.get(key)?.0.as_slice());
-        // A user of whom the Secret says nothing at all is new in this version of the operator.
+        // A user that the Secret does not mention at all is new in this version of the operator.
         let is_known = |key: &str| held(key).is_some() || present.password(key).is_some();
         let identities = self.present.keys().copied();
         identities
@@ -114,26 +115,26 @@ impl Passwords {
         self.present.get(&identity).map_or("", String::as_str)
     }
 
-    /// Another one that is valid, while it is changed.
+    /// The user's second valid password, during a rotation.
     #[must_use]
     pub fn other(&self, identity: Identity) -> Option<&str> {
         self.rotation.other(identity)
     }
 
-    /// All that are valid for a user, the one to log in with first.
+    /// All valid passwords of a user, starting with the one to log in with.
     #[must_use]
     pub fn valid(&self, identity: Identity) -> Vec<&str> {
         let present = self.present.get(&identity).map(String::as_str);
         present.into_iter().chain(self.other(identity)).collect()
     }
 
-    /// By which passwords servers know a user.
+    /// The password hashes that servers must accept for a user.
     #[must_use]
     pub fn access(&self, identity: Identity) -> ClientAccess {
         client::access(self.valid(identity))
     }
 
-    /// What the Secret's key for a user holds.
+    /// The content of the user's key in the Secret.
     #[must_use]
     pub fn text(&self, identity: Identity) -> String {
         if identity.may_have_lines() {
@@ -143,13 +144,13 @@ impl Passwords {
         }
     }
 
-    /// How far their change is.
+    /// The state of the rotation.
     #[must_use]
     pub fn rotation(&self) -> &Rotation {
         &self.rotation
     }
 
-    /// The same, one stage further; new ones are made from random bytes.
+    /// The passwords after advancing the rotation to `next`. New passwords are generated from `random`.
     #[must_use]
     pub fn at(&self, next: &NextStage, random: &[u8; RANDOM_BYTES], now: Timestamp) -> Self {
         let (mut present, mut rotation) = (self.present.clone(), self.rotation.next(next));
@@ -171,7 +172,7 @@ impl Passwords {
         let is_new = others.iter().any(|(who, _)| *who == Identity::Client);
         rotation.set_others(others);
         if is_new {
-            // Its day begins when everybody can have learnt the new one.
+            // The old password's last day begins only once clients can read the new one.
             rotation.clients_are_told();
         } else if let Some(former) = self.other(Identity::Client) {
             rotation.keep_clients(former, now);
@@ -179,7 +180,7 @@ impl Passwords {
         Self { present, rotation }
     }
 
-    /// The same without what has had its time.
+    /// Drops the previous client password if it has expired.
     #[must_use]
     pub fn without_expired(mut self, now: Timestamp) -> Self {
         if self.rotation.has_expired(now) {
@@ -188,7 +189,7 @@ impl Passwords {
         self
     }
 
-    /// What tells these from others to a Duke: see [`duke_core::Secrets::fingerprint`].
+    /// The fingerprint that a Duke reports once it has these passwords. See [`duke_core::Secrets::fingerprint`].
     #[must_use]
     pub fn fingerprint_at_dukes(&self) -> String {
         let secrets = duke_core::Secrets {
@@ -201,20 +202,20 @@ impl Passwords {
         secrets.fingerprint()
     }
 
-    /// What tells these from others to an agent.
+    /// The fingerprint that an agent reports once it has these passwords.
     #[must_use]
     pub fn fingerprint_at_agents(&self) -> String {
         duke_proof::fingerprint(&self.valid(Identity::Agent))
     }
 
-    /// Whether nothing of their change is left to be done.
+    /// Whether no rotation is in progress.
     #[must_use]
     pub fn are_at_rest(&self) -> bool {
         self.rotation.stage == Stage::Resting
     }
 }
 
-/// A new password for everybody.
+/// Generates a new password for every identity.
 fn made(random: &[u8; RANDOM_BYTES]) -> impl Iterator<Item = (Identity, String)> {
     let made = Identity::ALL.into_iter().zip(random.chunks(BYTES));
     made.map(|(who, bytes)| (who, hex(bytes)))

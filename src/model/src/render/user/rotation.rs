@@ -1,18 +1,18 @@
-//! How far the change of the group's own passwords is: kept in the Secret, so that any operator goes on with it.
+//! The state of a rotation of the system users' passwords. It is stored in the Secret, so that any operator can continue it.
 //!
 //! ```text
-//!              everybody logs in with   also valid   files for Dukes and agents
-//!  Resting     old                      –            old
-//!  Spreading   old                      new          old, new
-//!  Switched    new                      old          new, old
-//!  Dropping    new                      –            new
+//!             logins use   also valid   files for Dukes and agents
+//! Resting     old          –            old
+//! Spreading   old          new          old, new
+//! Switched    new          old          new, old
+//! Dropping    new          –            new
 //! ```
 //!
-//! The next stage is begun when everybody goes by the present one. So whoever is behind is so by one stage at most, and what
-//! everybody logs in with is valid there, too: nobody is ever refused, however long the change rests where it is.
+//! A stage begins only when every process has applied the previous one. No process is therefore more than one stage behind, and
+//! it still accepts the passwords that the others use. No login is refused, however long the rotation stays in one stage.
 //!
-//! The password that was made for clients is changed with them if the order says so. Who still comes with the old one cannot
-//! be known, so that stays valid for a day more.
+//! The generated client password is rotated too if the request asks for that. The operator cannot know which clients still use
+//! the old one, so that stays valid for another day.
 
 use std::{collections::BTreeMap, fmt, time::Duration};
 
@@ -22,65 +22,65 @@ use serde::{Deserialize, Serialize};
 
 use super::{Identity, password::written::plain};
 
-/// Key of the Secret: how far the change is. Nobody mounts it. There is none before the first change.
+/// Key of the Secret: the state of the rotation. No pod mounts it, and it is absent before the first rotation.
 pub const ROTATION_JSON: &str = "rotation.json";
 
-/// How an order begins that is also about the password that was made for clients.
+/// The prefix of a request that also rotates the generated client password.
 pub const WITH_CLIENTS: &str = "clients";
-/// How long the one before stays valid.
+/// How long the previous client password stays valid.
 const CLIENTS_PATIENCE: Duration = Duration::from_hours(24);
 
-/// Until when a password of clients is valid that is replaced `now`, in seconds since 1970.
+/// When a client password that is replaced `now` expires, in Unix seconds.
 #[must_use]
 pub fn end_of_former(now: Timestamp) -> i64 {
     let until = now.saturating_add(CLIENTS_PATIENCE);
     until.map_or(i64::MAX, Timestamp::as_second)
 }
 
-/// Where the change is.
+/// The stage of a rotation.
 #[derive(Clone, Copy, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
 pub enum Stage {
-    /// There is none.
+    /// No rotation is in progress.
     #[default]
     Resting,
-    /// The new passwords are made known.
+    /// The new passwords are distributed and become valid.
     Spreading,
-    /// Everybody changes over to the new ones.
+    /// All processes switch to logging in with the new passwords.
     Switched,
-    /// The old ones are taken away.
+    /// The old passwords are removed.
     Dropping,
 }
 
-/// What the change does next.
+/// The stage to which a rotation advances.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum NextStage {
-    /// It begins.
+    /// Start a rotation.
     Spreading {
-        /// By which order.
+        /// The value of the annotation that requests it.
         order: String,
     },
-    /// Everybody is to log in with the new ones.
+    /// Switch logins to the new passwords.
     Switched,
-    /// The old ones are to go.
+    /// Remove the old passwords.
     Dropping,
-    /// It is over.
+    /// Finish the rotation.
     Resting,
 }
 
-/// The state of the change.
+/// The state of a rotation.
 #[derive(Clone, Default, Deserialize, Eq, PartialEq, Serialize)]
 pub struct Rotation {
-    /// How many stages there have been, ever: of two states the higher one is the later one.
+    /// Increases with every change of state, so the higher of two revisions is the later one.
     pub(super) revision: u64,
-    /// Where it is.
+    /// The current stage.
     pub stage: Stage,
-    /// The order that it follows, as it was written.
+    /// The request that started it, exactly as the user wrote it.
     #[serde(default)]
     pub order: String,
-    /// The passwords that are valid besides those to log in with, by key.
+    /// The passwords that are valid in addition to the login passwords, by key.
     #[serde(default)]
     others: BTreeMap<String, String>,
-    /// Until when the clients' former password is one of these, in seconds since 1970.
+    /// When the previous client password in `others` expires, in Unix seconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     clients_until: Option<i64>,
 }
@@ -92,7 +92,7 @@ impl fmt::Debug for Rotation {
 }
 
 impl Rotation {
-    /// What a Secret says of it. What cannot be read is of no revision, and gives way to any other.
+    /// Reads the state from a Secret. An unreadable state gets revision 0, so that any other takes precedence.
     pub(super) fn of(secret: &Secret) -> Self {
         let data = secret.data.as_ref();
         let text = data.and_then(|data| Some(&data.get(ROTATION_JSON)?.0));
@@ -101,7 +101,7 @@ impl Rotation {
         read.filter(is_plain).unwrap_or_default()
     }
 
-    /// What the Secret is to say of it.
+    /// The content of [`ROTATION_JSON`], or `None` before the first rotation.
     #[must_use]
     pub fn json(&self) -> Option<String> {
         let text = (self.revision > 0).then(|| serde_json::to_string(self));
@@ -119,31 +119,31 @@ impl Rotation {
             .collect();
     }
 
-    /// Whether clients' password is changed, too.
+    /// Whether the client password is rotated too.
     #[must_use]
     pub fn is_for_clients(&self) -> bool {
         self.order.starts_with(WITH_CLIENTS)
     }
 
-    /// Clients have yet to be told a new password, or to learn it.
+    /// Clears the old client password's expiry, because clients have not had a chance to read the new one yet.
     pub(super) fn clients_are_told(&mut self) {
         self.clients_until = None;
     }
 
-    /// Lets clients come with their former password for a while.
+    /// Keeps the previous client password valid, and starts its expiry period unless that is already running.
     pub(super) fn keep_clients(&mut self, former: &str, now: Timestamp) {
         let client = Identity::Client.key().to_owned();
         self.others.insert(client, former.to_owned());
         self.clients_until.get_or_insert_with(|| end_of_former(now));
     }
 
-    /// Whether the time of the clients' former password is over.
+    /// Whether the previous client password has expired.
     pub(super) fn has_expired(&self, now: Timestamp) -> bool {
         self.clients_until
             .is_some_and(|until| now.as_second() >= until)
     }
 
-    /// The same without it.
+    /// Removes the previous client password.
     pub(super) fn forget_clients(&mut self) {
         self.others.remove(Identity::Client.key());
         self.clients_until = None;

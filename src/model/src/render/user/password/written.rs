@@ -1,7 +1,7 @@
-//! What the Secret of all users says of their passwords, also after somebody has changed a part of it.
+//! Reads the passwords from the users Secret, even after part of it has been edited.
 //!
-//! Each password stands there twice in clear text, and servers have its hash from a third place. What two of the three agree on
-//! is believed.
+//! The Secret has each password in three places: its own key, the list of active passwords, and as a hash in the ACL file.
+//! The value on which two of the three agree is used.
 
 use std::{borrow::Cow, collections::BTreeMap, fmt};
 
@@ -11,16 +11,15 @@ use sha2::{Digest, Sha256};
 use super::Identity;
 use crate::render::{hash::hex, user::USERS_ACL};
 
-/// Key of the Secret: all passwords in force, from which one that somebody changed is put back.
-/// Nobody mounts it.
+/// Key of the Secret: all active passwords, from which an edited one is restored. No pod mounts it.
 pub const IN_FORCE_JSON: &str = "in-force.json";
 
-/// What a Secret says.
+/// The parsed content of the users Secret.
 pub struct Written<'a> {
     pub(super) secret: &'a Secret,
-    /// The passwords that are in force, by key; none of them if that cannot be read.
+    /// The active passwords, by key. Empty if that list cannot be parsed.
     in_force: BTreeMap<String, String>,
-    /// The file that servers start with.
+    /// The ACL file that servers start with.
     acl: Cow<'a, str>,
 }
 
@@ -31,7 +30,7 @@ impl fmt::Debug for Written<'_> {
 }
 
 impl<'a> Written<'a> {
-    /// Reads it.
+    /// Parses the Secret.
     #[must_use]
     pub fn of(secret: &'a Secret) -> Self {
         let in_force: BTreeMap<String, String> =
@@ -45,13 +44,14 @@ impl<'a> Written<'a> {
         }
     }
 
-    /// Whether it says which passwords are in force, so that a changed one can be put back.
+    /// Whether the Secret lists the active passwords, so that an edited one can be restored.
     #[must_use]
     pub fn says_what_is_in_force(&self) -> bool {
         !self.in_force.is_empty()
     }
 
-    /// The password of the user with this key: the one in force, unless servers know another one that stands in the key itself.
+    /// The password of the user with this key. The list of active passwords wins, unless the ACL file rejects that value
+    /// and accepts the one in the user's own key.
     #[must_use]
     pub fn password(&self, key: &str) -> Option<String> {
         let (in_force, own) = (self.in_force.get(key), first_line(self.secret, key));
@@ -60,8 +60,8 @@ impl<'a> Written<'a> {
         own.or_else(|| in_force.cloned())
     }
 
-    /// The same of clients' password, of which servers know nothing under this name. It is `told` to clients in a Secret of its
-    /// own.
+    /// The generated client password, which the ACL file does not have under this name. `told`, the value in the clients'
+    /// own Secret, serves as the third copy.
     #[must_use]
     pub fn client_password(&self, told: Option<&str>) -> Option<String> {
         let key = Identity::Client.key();
@@ -70,8 +70,7 @@ impl<'a> Written<'a> {
         own.filter(|_| is_told).or_else(|| self.password(key))
     }
 
-    /// The keys of which nobody can tell any more what the password was: somebody has changed them, and servers know
-    /// nothing of what is there now.
+    /// The keys whose password cannot be recovered: they have been edited, and the ACL file rejects the value that remains.
     #[must_use]
     pub fn doubtful_keys(&self) -> Vec<&'static str> {
         let keys = Identity::ALL.into_iter().map(Identity::key);
@@ -85,7 +84,7 @@ impl<'a> Written<'a> {
         .collect()
     }
 
-    /// Whether servers that start with this know the user, and by other passwords.
+    /// Whether the ACL file has the user, but not with this password.
     fn refuses(&self, key: &str, password: &str) -> bool {
         let user = format!("user {key} ");
         let hash = format!("#{}", hex(&Sha256::digest(password)));
@@ -105,7 +104,7 @@ pub(super) fn first_line(secret: &Secret, key: &str) -> Option<String> {
     plain(held(secret, key).split(|byte| *byte == b'\n').next()?)
 }
 
-/// A password that can stand in a configuration file unquoted.
+/// The bytes as a password, if they are valid unquoted in a configuration file.
 pub(in crate::render::user) fn plain(bytes: &[u8]) -> Option<String> {
     let is_plain = |byte: &u8| byte.is_ascii_alphanumeric() || b"-_".contains(byte);
     let text = String::from_utf8(bytes.to_vec()).ok()?;
