@@ -1,6 +1,8 @@
-//! Certificates in PEM: whether one can serve a group, and how the operator issues its own.
+//! Validates PEM certificates for use by a group, and issues certificates from the operator's own CA.
 //!
-//! Knows neither Kubernetes nor the network, and reads no clock. A private key is never printed.
+//! Validation applies the checks of both clients and servers, so that an unusable certificate is reported before any pod
+//! gets it. The module uses neither Kubernetes nor the network, and reads no clock. `Debug` output never includes a private
+//! key.
 
 use std::{fmt, sync::Arc, time::Duration};
 
@@ -21,15 +23,15 @@ pub use authority::Authority;
 
 mod authority;
 
-/// How the text of a certificate begins and ends.
+/// The first and last line of a PEM certificate.
 const FRAME: (&str, &str) = ("-----BEGIN CERTIFICATE-----", "-----END CERTIFICATE-----");
 
 /// A certificate with its private key.
 #[derive(Clone, Eq, PartialEq)]
 pub struct Certificate {
-    /// The certificate itself first, then those that lead to an authority.
+    /// The leaf certificate, followed by any intermediate CAs.
     pub chain: String,
-    /// The private key, not encrypted.
+    /// The unencrypted private key.
     pub key: String,
 }
 
@@ -40,19 +42,19 @@ impl fmt::Debug for Certificate {
 }
 
 impl Certificate {
-    /// When it stops being valid; none if that cannot be read.
+    /// When the leaf certificate expires, or `None` if it cannot be parsed.
     #[must_use]
     pub fn expiry(&self) -> Option<Timestamp> {
         expiry(&self.chain)
     }
 }
 
-/// When the first certificate in a text stops being valid; none if that cannot be read.
+/// When the first certificate in a PEM text expires, or `None` if it cannot be parsed.
 #[must_use]
 pub fn expiry(text: &str) -> Option<Timestamp> {
     let read = CertificateDer::from_pem_slice(text.as_bytes()).ok()?;
     let read = EndEntityCert::try_from(&read).ok()?;
-    // The library tells when a certificate ended, and at the end of time every one has.
+    // `webpki` exposes the expiry time only in its error for an expired certificate, so verify at the latest possible time.
     let (end, usage) = (Duration::from_secs(u64::MAX), KeyUsage::server_auth());
     let end = UnixTime::since_unix_epoch(end);
     let tried = read.verify_for_usage(&[], &[], &[], end, usage, None, None);
@@ -62,63 +64,63 @@ pub fn expiry(text: &str) -> Option<Timestamp> {
     Timestamp::from_second(i64::try_from(not_after.as_secs()).ok()?).ok()
 }
 
-/// What a certificate has to be good for.
+/// The requirements that a certificate must meet.
 #[derive(Clone, Copy, Debug)]
 pub struct Purpose<'a> {
-    /// It must hold one of these host names.
+    /// It must be valid for at least one of these host names.
     pub names: &'a [String],
-    /// Its owner also shows it to servers, as a client.
+    /// Whether it is also used as a client certificate.
     pub is_shown: bool,
-    /// When it has to be valid.
+    /// The time at which it must be valid.
     pub at: Timestamp,
 }
 
 /// Why a certificate cannot be used, with the remedy.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum Fault {
-    /// It was valid once.
+    /// The certificate or its CA has expired.
     #[error("tls.crt or its CA has expired; renew it")]
     Expired,
-    /// It belongs to another key.
+    /// The private key does not match the certificate.
     #[error("tls.key does not match tls.crt; provide the certificate's own private key")]
     KeyMismatch,
-    /// There is no authority in the text.
+    /// The CA bundle is empty or unreadable.
     #[error("ca.crt contains no readable certificate; provide the CA certificate in PEM format")]
     NoAuthority,
-    /// There is no certificate in the text.
+    /// The certificate is missing or unreadable.
     #[error("tls.crt contains no readable certificate; provide it in PEM format")]
     NoCertificate,
-    /// There is no key in the text.
+    /// The private key is missing or unreadable.
     #[error("tls.key contains no readable private key; provide it unencrypted, in PEM format")]
     NoKey,
-    /// The authorities lead to nobody who vouches for himself.
+    /// The chain does not end in a self-signed root CA.
     #[error(
         "ca.crt lacks the self-signed root CA, which servers need to verify peers; add it to \
          ca.crt"
     )]
     NoRoot,
-    /// It may not be shown by a client.
+    /// The certificate is not valid for client authentication.
     #[error(
         "tls.crt is not valid for client authentication, which replicas and Dukes need with \
          spec.tls.clientAuth; reissue it with that usage"
     )]
     NotForClients,
-    /// It is for somebody else.
+    /// The certificate has none of the required names. Holds one of them, as a suggestion.
     #[error("tls.crt contains no DNS name that is unique to this group; reissue it with {0}")]
     OtherName(String),
-    /// It vouches for itself, and would be shown to servers.
+    /// The certificate is self-signed, but is needed as a client certificate.
     #[error(
         "tls.crt is self-signed, so it cannot be rotated while spec.tls.clientAuth is set; \
          use a certificate issued by a CA"
     )]
     SelfSigned,
-    /// It will be valid later.
+    /// The certificate is not valid yet.
     #[error("tls.crt is not valid yet; wait, or check the issuer's clock")]
     TooEarly,
-    /// Anything else.
+    /// Any other error.
     #[error("tls.crt cannot be used ({0}); issue another one")]
     Unusable(String),
-    /// No authority in the list vouches for it.
+    /// No trusted CA signed the certificate.
     #[error(
         "no CA in ca.crt signed tls.crt; add the root CA to ca.crt and any intermediate CAs \
          to tls.crt"
@@ -153,7 +155,7 @@ impl From<Error> for Fault {
     }
 }
 
-/// The certificates in a text, one by one and without what stands between them.
+/// Splits a PEM bundle into single certificates, and drops any text between them.
 #[must_use]
 pub fn split(text: &str) -> Vec<String> {
     let (begin, end) = FRAME;
@@ -171,10 +173,10 @@ pub fn split(text: &str) -> Vec<String> {
         .collect()
 }
 
-/// Everybody who is trusted, from the texts of single certificates.
+/// Builds a trust store from CA certificates, one per string.
 ///
 /// # Errors
-/// One that cannot be read, or none at all.
+/// If a certificate cannot be parsed, or there is none.
 pub fn trust(authorities: &[String]) -> Result<RootCertStore, Fault> {
     let mut trusted = RootCertStore::empty();
     for authority in authorities {
@@ -188,10 +190,10 @@ pub fn trust(authorities: &[String]) -> Result<RootCertStore, Fault> {
     Ok(trusted)
 }
 
-/// A certificate as it is presented.
+/// Parses a certificate and its key into the form that rustls presents to peers.
 ///
 /// # Errors
-/// A text that cannot be read, or a key of another certificate.
+/// If either cannot be parsed, or the key does not match the certificate.
 pub fn identity(
     certificate: &Certificate,
     provider: &CryptoProvider,
@@ -205,10 +207,10 @@ pub fn identity(
     Ok(CertifiedKey::from_der(chain, key, provider)?)
 }
 
-/// Tries a certificate as those will who connect to the group.
+/// Verifies a certificate as the group's clients and servers will.
 ///
 /// # Errors
-/// The first reason for which it cannot be used.
+/// The first reason why it cannot be used.
 pub fn check(
     certificate: &Certificate,
     authorities: &[String],
@@ -225,7 +227,7 @@ pub fn check(
     verify_up_to_root(&read, between, authorities, &provider, at)?;
     holds_one_of(&read, purpose.names)?;
     if purpose.is_shown {
-        // Of several self-signed certificates with one name OpenSSL believes the first alone.
+        // Of several self-signed certificates with the same name, OpenSSL trusts only the first.
         if EndEntityCert::try_from(own).is_ok_and(|own| own.issuer() == own.subject()) {
             return Err(Fault::SelfSigned);
         }
@@ -252,10 +254,10 @@ pub fn missing_names(certificate: &Certificate, names: &[String]) -> Vec<String>
     names.iter().filter(is_missing).cloned().collect()
 }
 
-/// The names by which the members of a group recognise each other, while they present `certificate`.
+/// The names by which the members of a group recognise each other while they present `certificate`.
 ///
-/// It was accepted for one of the group's hosts. If that host's Service has since left the spec, the certificate's other names
-/// in the namespace count too, so that the edit disconnects no member.
+/// The certificate was accepted for one of the group's hosts. If that host's Service has since been removed from the spec,
+/// the certificate's other names in the namespace count too, so that the edit disconnects no member.
 #[must_use]
 pub fn peer_names(certificate: &Certificate, names: &Names, namespace: &str) -> Vec<String> {
     let mut hosts = names.own_hosts(namespace);
@@ -270,7 +272,7 @@ pub fn peer_names(certificate: &Certificate, names: &Names, namespace: &str) -> 
     hosts
 }
 
-/// Whether a certificate holds one of these names.
+/// Checks that a certificate is valid for at least one of these names.
 fn holds_one_of(certificate: &ParsedCertificate<'_>, names: &[String]) -> Result<(), Fault> {
     for name in names {
         let name = ServerName::try_from(name.clone())
@@ -285,8 +287,10 @@ fn holds_one_of(certificate: &ParsedCertificate<'_>, names: &[String]) -> Result
     Err(Fault::OtherName(name))
 }
 
-/// Tries a chain as servers do, whose library ends it at a self-signed certificate only, and looks for those below in
-/// `ca.crt`, too; unlike ours it minds when that one expires. Clients may be content with any authority there.
+/// Verifies a chain as the servers' OpenSSL does, which is stricter than rustls.
+///
+/// OpenSSL ends a chain only at a self-signed root, also takes intermediate CAs from `ca.crt`, and rejects an expired root.
+/// Clients may accept any CA in that file as a trust anchor.
 fn verify_up_to_root(
     own: &ParsedCertificate<'_>,
     between: &[CertificateDer<'static>],
@@ -318,8 +322,7 @@ fn verify_up_to_root(
     }
 }
 
-/// Whether an authority's certificate is of another authority. One of the oldest kind, which cannot be read here, never
-/// is.
+/// Whether a CA certificate was issued by another CA. An X.509 v1 certificate, which cannot be parsed here, counts as a root.
 fn is_vouched_for(authority: &str) -> bool {
     let read = CertificateDer::from_pem_slice(authority.as_bytes());
     read.is_ok_and(|read| {
@@ -327,7 +330,7 @@ fn is_vouched_for(authority: &str) -> bool {
     })
 }
 
-/// Whether a certificate was refused for the host names in it alone.
+/// Whether a certificate was rejected only because of its host names.
 #[must_use]
 pub fn is_about_names(error: &Error) -> bool {
     matches!(

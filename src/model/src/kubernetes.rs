@@ -1,4 +1,5 @@
-//! The kinds that a Pipeline owns, and how to read their objects and the API server's errors.
+//! Kubernetes access shared by the operator and the plugin: the kinds that a Pipeline owns, requests, decoding and error
+//! classification.
 
 pub mod decode;
 pub mod error;

@@ -1,5 +1,5 @@
-//! What the operator, the plugin and the cluster tests share: the API types, the objects rendered from them, and the client for
-//! servers and Dukes.
+//! The code that the operator, the plugin and the cluster tests share: the API types, the objects rendered from them, and
+//! the client for servers and Dukes.
 //!
 //! `pipeline_operator` re-exports these modules under the same paths.
 

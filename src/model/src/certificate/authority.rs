@@ -1,4 +1,4 @@
-//! The authority that the operator keeps for a group: its certificate, and those that it issues.
+//! The CA that the operator manages for a group: creates its self-signed certificate, and issues the servers' certificates.
 
 use std::fmt;
 
@@ -16,21 +16,21 @@ use webpki::EndEntityCert;
 
 use super::{Certificate, identity};
 
-/// How long an authority vouches, in years.
+/// How long a CA is valid, in years.
 const AUTHORITY_YEARS: i64 = 10;
-/// How long before its end an authority is replaced, in years.
+/// How long before its expiry a CA is replaced, in years.
 const OVERLAP_YEARS: i64 = 1;
 /// How long a certificate is valid, in days.
 const CERTIFICATE_DAYS: i64 = 90;
 
-/// Somebody who vouches for certificates.
+/// A certificate authority (CA) with its private key.
 #[derive(Clone, Eq, PartialEq)]
 pub struct Authority {
-    /// Its certificate, which whoever trusts it has to have.
+    /// Its certificate, which peers need in order to trust it.
     pub certificate: String,
     /// Its private key.
     pub key: String,
-    /// The last day on which it vouches for anybody.
+    /// Its expiry date.
     pub expires: Date,
 }
 
@@ -41,10 +41,10 @@ impl fmt::Debug for Authority {
 }
 
 impl Authority {
-    /// A new one, whose name begins with `name`.
+    /// Creates a CA whose common name begins with `name`.
     ///
     /// # Errors
-    /// When the system has no random numbers.
+    /// If the system cannot provide random numbers.
     pub fn new(name: &str, now: Timestamp) -> Result<Self, Error> {
         let key = KeyPair::generate()?;
         let today = date(now);
@@ -59,7 +59,7 @@ impl Authority {
         })
     }
 
-    /// Whether its key belongs to its certificate: somebody may have written over either.
+    /// Whether the key matches the certificate. A user may have overwritten either in the Secret.
     #[must_use]
     pub fn is_whole(&self) -> bool {
         let own = Certificate {
@@ -69,13 +69,13 @@ impl Authority {
         identity(&own, &ring::default_provider()).is_ok()
     }
 
-    /// Whether it is to be replaced soon, while everybody still believes it.
+    /// Whether the CA is due for replacement. That happens well before it expires, while peers still trust it.
     #[must_use]
     pub fn is_old(&self, now: Timestamp) -> bool {
         date(now).saturating_add(OVERLAP_YEARS.years()) > self.expires
     }
 
-    /// Whether any authority that was made with this name issued a certificate.
+    /// Whether `certificate` was issued by any CA that was created with this `name`.
     #[must_use]
     pub fn is_issuer_named(name: &str, certificate: &Certificate) -> bool {
         let wanted = title(name);
@@ -88,11 +88,11 @@ impl Authority {
         })
     }
 
-    /// A certificate of these host names and addresses, for servers that are clients of each other, too. `name` is
-    /// the one that the authority was made with.
+    /// Issues a certificate for these host names and addresses, valid for both server and client authentication because
+    /// servers connect to each other. `name` must be the one that the CA was created with.
     ///
     /// # Errors
-    /// A key that cannot be read, or a name that no certificate can hold.
+    /// If the CA's key cannot be parsed, or a host is not valid in a certificate.
     pub fn issue(
         &self,
         name: &str,
@@ -123,8 +123,8 @@ impl Authority {
     }
 }
 
-/// What an authority is called. It follows from its key, so that it is the same whenever it issues something, and no
-/// other one has it.
+/// The certificate parameters of a CA. Its common name is derived from its key, so it is the same at every issuance and
+/// differs between CAs.
 fn subject(name: &str, key: &KeyPair) -> Result<CertificateParams, Error> {
     let mut params = CertificateParams::new(Vec::new())?;
     let digest: [u8; 32] = Sha256::digest(key.public_key_raw()).into();
@@ -137,7 +137,7 @@ fn subject(name: &str, key: &KeyPair) -> Result<CertificateParams, Error> {
     Ok(params)
 }
 
-/// How the names of all authorities begin that were made with this one.
+/// The prefix of the common name of every CA that is created with `name`.
 fn title(name: &str) -> String {
     format!("{name} CA ")
 }
@@ -146,7 +146,7 @@ fn date(at: Timestamp) -> Date {
     at.to_zoned(TimeZone::UTC).date()
 }
 
-/// From the day before, since clocks differ.
+/// Sets the validity period, backdated by one day to allow for clock skew.
 fn set_validity(params: &mut CertificateParams, from: Date, to: Date) {
     let day = |date: Date| {
         let [month, day] = [date.month(), date.day()].map(|part| u8::try_from(part).unwrap_or(1));

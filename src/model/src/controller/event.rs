@@ -1,9 +1,9 @@
 //! The event reasons that the plugin looks for.
 
-/// The reason of an event that tells why the master was not moved as a human had ordered.
+/// The reason of the event that explains why a user's switchover request was refused.
 pub const SWITCHOVER_REFUSED: &str = "SwitchoverRefused";
 
-/// The reasons of events that tell of a step, and why it was taken.
+/// The reasons of the events that report a step of the operator and why it was taken.
 pub const OF_STEPS: [&str; 9] = [
     "Adopted",
     "ChoseMaster",

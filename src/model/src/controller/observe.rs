@@ -1,4 +1,4 @@
-//! The state of pods and Jobs, as both the operator and the plugin read it. Pure.
+//! Extracts the state of pods and Jobs from their API objects, so that the operator and the plugin interpret them alike. No I/O.
 
 use crate::redis_client::Error;
 
@@ -14,14 +14,15 @@ mod resize;
 mod restart;
 mod trouble;
 
-/// What came back from a server.
+/// The result of querying a server.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Answer<T> {
-    /// It answered.
+    /// The server replied.
     Given(T),
-    /// It was asked and did not answer; the error says how.
+    /// The query failed with this error.
     Missing(Error),
-    /// It was not asked: no address, not running, or no credentials yet. Or its answer was not waited for.
+    /// The server was not queried, because it has no address, is not running or has no credentials yet. Also used if the
+    /// caller did not wait for the reply.
     NotAsked,
 }
 

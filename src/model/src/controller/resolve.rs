@@ -1,8 +1,7 @@
-//! From what a user wrote to what can be followed: defaults filled in, texts parsed.
+//! Validates a Pipeline's spec and converts it to [`Resolved`], with defaults applied and text fields parsed. No I/O.
 //!
-//! Pure. Checks everything that the API server checks, and more, because an object may be older
-//! than a rule. Collects all problems of a spec before it gives up, each with its field and its
-//! remedy.
+//! It repeats the API server's checks and adds others, because a stored object may predate a rule. It reports all problems
+//! of a spec at once, each with its field and its remedy.
 
 use std::{collections::BTreeMap, fmt};
 
@@ -20,10 +19,10 @@ use crate::api::{
     rights, rule,
 };
 
-/// How long the data pod of a group of one pod may take to stop, in seconds. It borrows a replica in that time.
+/// The default grace period in a group of one pod, in seconds. It leaves time to start a temporary replica.
 const ONE_POD_GRACE_PERIOD: i64 = 300;
 
-/// One thing that keeps a spec from being followed.
+/// One error in a spec.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Problem {
     /// The field's path from the object's root.
@@ -38,7 +37,7 @@ impl fmt::Display for Problem {
     }
 }
 
-/// Everything that keeps a spec from being followed.
+/// All errors in a spec.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 #[error("{}", .problems.iter().map(Problem::to_string).collect::<Vec<_>>().join("; "))]
 pub struct Unresolvable {
@@ -203,7 +202,7 @@ impl Problems {
         });
     }
 
-    /// A number of things from `least` to `most`; `least` after a problem.
+    /// Checks that `value` is between `least` and `most`, and returns it clamped to that range.
     fn count(&mut self, field: &str, value: i32, least: i32, most: i32) -> u16 {
         if value < least || value > most {
             self.add(
@@ -293,7 +292,7 @@ fn check_tls(spec: &TlsSpec, names: &Names, problems: &mut Problems) {
     }
 }
 
-/// Small requests and no limits: enough to be scheduled fairly, too little to stand in the way.
+/// Resources with requests and no limits. Small requests get a pod its fair share without making it hard to schedule.
 fn requests(cpu: &str, memory: &str) -> ResourceRequirements {
     ResourceRequirements {
         requests: Some(BTreeMap::from([

@@ -22,7 +22,7 @@ pub fn is_gone(error: &kube::Error) -> bool {
     status_code(error) == Some(404)
 }
 
-/// Whether a pod is not evicted because another one was, or because its budget has only just been written.
+/// Whether a disruption budget refused an eviction, because another pod was evicted or the budget has only just been written.
 #[must_use]
 pub fn is_budget_spent(error: &kube::Error) -> bool {
     let kube::Error::Api(status) = error else {
@@ -33,7 +33,8 @@ pub fn is_budget_spent(error: &kube::Error) -> bool {
     status.code == 429 && causes.into_iter().any(names_budget)
 }
 
-/// Whether a pod is evicted for nobody. The API server has no word for it but its message.
+/// Whether an eviction failed because several disruption budgets select the pod, which blocks every eviction of it. Only
+/// the error message identifies this case.
 #[must_use]
 pub fn has_two_budgets(error: &kube::Error) -> bool {
     let kube::Error::Api(status) = error else {
@@ -42,7 +43,8 @@ pub fn has_two_budgets(error: &kube::Error) -> bool {
     status.code == 500 && status.message.contains("more than one PodDisruptionBudget")
 }
 
-/// Whether RBAC denied the request. Quotas and admission policies use the same code and reason, so only the message tells.
+/// Whether RBAC denied the request. Quotas and admission policies use the same code and reason, so only the message
+/// distinguishes them.
 #[must_use]
 pub fn is_denied_by_rbac(error: &kube::Error) -> bool {
     matches!(error, kube::Error::Api(status) if status.code == 403 && status.message.contains("is forbidden: User "))
@@ -54,7 +56,7 @@ pub fn exceeded_quota(message: &str) -> Option<&str> {
     Some(message.split_once("exceeded quota: ")?.1)
 }
 
-/// Whether there is no such kind: a missing object or namespace is named in the answer.
+/// Whether the API server does not serve the kind. A 404 for a missing object or namespace names it, and this one does not.
 #[must_use]
 pub fn is_unknown_kind(error: &kube::Error) -> bool {
     let kube::Error::Api(status) = error else {

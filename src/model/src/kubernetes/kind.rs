@@ -168,10 +168,10 @@ macro_rules! kinds_and_objects {
                 }
             }
 
-            /// It as the API server reads it.
+            /// Serialises the object to JSON for the API server.
             ///
             /// # Errors
-            /// When it cannot be written as JSON, which types of the API always can.
+            /// If serialisation fails, which does not happen for API types.
             pub fn to_value(&self) -> Result<Value, serde_json::Error> {
                 match self {
                     $(Self::$kind(object) => serde_json::to_value(object.as_ref()),)*
@@ -182,7 +182,7 @@ macro_rules! kinds_and_objects {
 }
 owned_kinds!(kinds_and_objects);
 
-/// An object's place within one Pipeline's namespace.
+/// Identifies an object within a Pipeline's namespace.
 #[derive(Clone, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub struct ObjectId {
     /// Its kind.
@@ -198,7 +198,7 @@ impl std::fmt::Display for ObjectId {
 }
 
 impl Object {
-    /// How many pods it asks for, if it is a StatefulSet or a Deployment.
+    /// The desired number of pods, if this is a StatefulSet or a Deployment.
     #[must_use]
     pub fn replicas(&self) -> Option<i32> {
         if let Self::StatefulSet(set) = self {
@@ -207,14 +207,16 @@ impl Object {
         self.as_deployment()?.spec.replicas
     }
 
-    /// It, if it is a Deployment.
+    /// The typed object, if it is a Deployment.
     #[must_use]
     pub fn as_deployment(&self) -> Option<&Deployment> {
         self.downcast()
     }
 
-    /// The same object, to be written over one live object only; a Secret or Service only over what was seen of it, because
-    /// an operator that was held up must not bring back former passwords, or retake a Service that was handed back.
+    /// Adds preconditions, so that writing this object can overwrite only `live`.
+    ///
+    /// Every kind requires the same UID. Secrets and Services also require the same resource version, because a stalled
+    /// operator must not restore old passwords or retake a Service that was handed back.
     #[must_use]
     pub fn over(mut self, live: &Self) -> Self {
         let is_guarded = [Kind::Secret, Kind::Service].contains(&self.kind());
@@ -244,7 +246,7 @@ impl Object {
             .map_or("", String::as_str)
     }
 
-    /// The version at which it was read, empty for a wanted one.
+    /// The resource version at which it was read. Empty for a desired object.
     #[must_use]
     pub fn resource_version(&self) -> &str {
         self.meta().resource_version.as_deref().unwrap_or_default()

@@ -1,21 +1,21 @@
-//! Whose an object is that has a name of ours: this Pipeline's, lost by it, or somebody else's. Pure.
+//! Decides whether an existing object with one of a Pipeline's names belongs to that Pipeline. No I/O.
 //!
-//! Ours is what names the Pipeline as its owner. An object with our labels and without an owner was
-//! ours and lost it: its Pipeline was deleted with `--cascade=orphan`, or a backup was restored. It
-//! is adopted, with what is in it. Everything else is somebody else's and is never written.
+//! An object belongs to the Pipeline if it has an owner reference to it. An object with the Pipeline's labels and no
+//! controller has lost that reference, because the Pipeline was deleted with `--cascade=orphan` or the object was restored
+//! from a backup. The operator adopts it with its content. Any other object is foreign, and the operator never writes it.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, OwnerReference};
 
 use crate::api::{GROUP, Pipeline, label};
 
-/// Whose an object is.
+/// How an object relates to a Pipeline.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Ownership {
-    /// The Pipeline's.
+    /// The Pipeline owns it.
     Ours,
-    /// The Pipeline's or its predecessor's, and nobody owns it now.
+    /// It belonged to this Pipeline or an earlier one of the same name, and can be adopted.
     Lost,
-    /// Somebody else's; a clause that says why.
+    /// It is unrelated to the Pipeline. Holds the reason, as a clause for messages.
     Foreign(String),
 }
 
@@ -24,7 +24,7 @@ pub enum Ownership {
 pub struct Owner<'a> {
     /// Its name.
     pub pipeline: &'a str,
-    /// Its identity.
+    /// Its UID.
     pub uid: &'a str,
 }
 
@@ -38,7 +38,7 @@ impl<'a> Owner<'a> {
         }
     }
 
-    /// Whose an object is.
+    /// Classifies the object with this metadata.
     #[must_use]
     pub fn ownership(&self, meta: &ObjectMeta) -> Ownership {
         let owners = meta.owner_references.as_deref().unwrap_or_default();
@@ -58,8 +58,8 @@ impl<'a> Owner<'a> {
         }
     }
 
-    /// Whether an owner was a Pipeline of the same name: the garbage collector may not have come by
-    /// yet, or a backup was restored.
+    /// Whether an owner reference names an earlier Pipeline of the same name. The garbage collector may not have run yet,
+    /// or a backup was restored.
     fn is_predecessor(&self, owner: &OwnerReference) -> bool {
         let group = owner.api_version.split('/').next();
         owner.kind == "Pipeline" && owner.name == self.pipeline && group == Some(GROUP)

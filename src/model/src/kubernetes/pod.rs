@@ -4,7 +4,7 @@ use k8s_openapi::api::core::v1::{ContainerStatus, Pod};
 
 use crate::api::label;
 
-/// The main container bears the name of the pod's component.
+/// The status of the main container, which is named after the pod's component.
 #[must_use]
 pub fn main_status(pod: &Pod) -> Option<&ContainerStatus> {
     let component = pod.metadata.labels.as_ref()?.get(label::COMPONENT)?;
@@ -17,8 +17,8 @@ pub(crate) fn is_terminated(status: &ContainerStatus) -> bool {
     state.is_some_and(|state| state.terminated.is_some())
 }
 
-/// Whether the kubelet saw the main container's process end for good before the pod was removed. A pod
-/// that was removed by force, without its kubelet, still says that it runs.
+/// Whether the pod is being deleted and the kubelet has seen its main container terminate. A force-deleted pod still
+/// reports the container as running.
 #[must_use]
 pub fn has_ended(pod: &Pod) -> bool {
     pod.metadata.deletion_timestamp.is_some() && main_status(pod).is_some_and(is_terminated)

@@ -195,7 +195,8 @@ impl<K: Clone + Decode + 'static> Api<K> {
         is_object.then(|| decode(&json)).transpose()
     }
 
-    /// Like `kube`'s `watcher`. A list with an unreadable object starts again, or the object would seem to be deleted.
+    /// Like `kube`'s `watcher`. If an object of the initial list cannot be decoded, the list restarts, because the object
+    /// would otherwise appear deleted.
     #[must_use = "a watch starts when it is polled"]
     pub fn watch(self, config: watcher::Config) -> Watch<Event<K>> {
         let untyped = self.0;
@@ -247,7 +248,8 @@ impl<K: Decode + Resource + Serialize> Api<K> {
     }
 }
 
-/// Only the API server can distinguish a newer field from a misspelt one, and by default it drops the latter.
+/// Requests strict field validation for custom resources. Only the API server can distinguish a newer field from a misspelt
+/// one, and by default it silently drops the latter.
 fn strict<K: Decode>(built: Built) -> Built {
     let mut built = built?;
     if K::IS_CUSTOM {

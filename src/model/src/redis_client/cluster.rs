@@ -1,4 +1,4 @@
-//! Questions and commands to a server in Cluster mode.
+//! Queries and parses `CLUSTER NODES`, a server's view of the cluster.
 
 #![expect(missing_docs, reason = "the remaining names explain themselves")]
 

@@ -1,8 +1,7 @@
-//! Questions and orders to one Duke: `DUKE STATUS`, `ROSTER`, `NODES`, `SEED`, `HANDOVER`, and
-//! Sentinel's `SET`.
+//! The operator's commands to one Duke: `DUKE STATUS`, `ROSTER`, `NODES`, `EXTERNAL`, `SEED`, `HANDOVER` and `SENTINEL SET`.
 //!
-//! Reading is lenient where a newer Duke may say more (unknown keys are skipped) and strict where
-//! a wrong reading could move a master: an address that does not parse is an error.
+//! The status parser skips unknown keys, because a newer Duke may report more. It is strict where a misreading could change
+//! the master: a master, member or server address that does not parse is an error.
 
 use std::{
     collections::BTreeMap,
@@ -25,52 +24,52 @@ pub mod slots;
 /// The name under which clients know the group's master.
 pub const MASTER_NAME: &str = "mymaster";
 
-/// Where a member's row says whether the Duke finds it `up` or `down`.
+/// The column of a member's row that holds `up` or `down`.
 const MEMBER_STATE: usize = 3;
-/// Where a member's row says why the Duke's login is refused there.
+/// The column of a member's row with the error by which that member rejects the Duke's login.
 const MEMBER_REFUSAL: usize = 5;
 
-/// A Duke as the whole group names it.
+/// A Duke's identity in the roster, the group's membership list.
 #[derive(Clone, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub struct Member {
-    /// Its run id, 40 hexadecimal digits.
+    /// Its run ID, 40 hexadecimal digits.
     pub id: String,
     /// Where it listens.
     pub address: SocketAddr,
 }
 
-/// Which list of Dukes a Duke holds, as it names it.
+/// The version of the roster that a Duke holds.
 #[derive(Clone, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]
 pub struct Version {
-    /// Of the group, in which the list was made.
+    /// The group's generation when the roster was created.
     pub generation: u64,
-    /// Its number in that generation, 0 if there is none.
+    /// The roster's number within that generation, or 0 if the Duke has none.
     pub number: u64,
-    /// What tells it from another list of this number.
+    /// Distinguishes rosters that have the same number.
     pub names: String,
 }
 
-/// A list of Dukes to be told.
+/// A membership list to send to the Dukes.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Roster {
-    /// Of the group.
+    /// The group's generation.
     pub generation: u64,
-    /// Its number in that generation: one more than that of the list it was made from.
+    /// The roster's number within that generation, one more than that of the roster it replaces.
     pub number: u64,
     /// How many Dukes must agree that the master is down.
     pub quorum: u32,
-    /// All of them.
+    /// All Dukes of the group.
     pub members: Vec<Member>,
 }
 
 impl Roster {
-    /// Whether a Duke is on it.
+    /// Whether the reporting Duke is a member.
     #[must_use]
     pub fn names(&self, report: &DukeReport) -> bool {
         self.members.iter().any(|one| one.id == report.id)
     }
 
-    /// Whether a Duke holds it.
+    /// Whether the reporting Duke holds exactly this roster.
     #[must_use]
     pub fn is_held_by(&self, report: &DukeReport) -> bool {
         let Version {
@@ -83,19 +82,19 @@ impl Roster {
     }
 }
 
-/// What `DUKE STATUS` says.
+/// The parsed reply to `DUKE STATUS`.
 #[derive(Clone, Debug, Eq, PartialEq, Default)]
 #[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 pub struct DukeReport {
-    /// The Duke's run id.
+    /// The Duke's run ID.
     pub id: String,
-    /// Whether it knows the group's past and may vote.
+    /// Whether it has election state for the group, and so may vote.
     pub memory: bool,
-    /// The generation of the group it knows, 0 if none.
+    /// The group's generation as it knows it, or 0.
     pub generation: u64,
     /// The highest epoch it has seen.
     pub current_epoch: u64,
-    /// The epoch in which its master was made.
+    /// The epoch in which its master was elected.
     pub config_epoch: u64,
     /// The master it knows.
     pub master: Option<SocketAddr>,
@@ -103,65 +102,65 @@ pub struct DukeReport {
     pub flags: Vec<String>,
     /// Whether it could replace the failed master, but waits for a request.
     pub awaits_request: bool,
-    /// Whether it is of a release that this operator cannot manage.
+    /// Whether it runs a release that this operator cannot manage.
     pub is_unsupported: bool,
-    /// Where a failover stands, `none` when there is none.
+    /// The stage of the current failover, or `none`.
     pub failover_state: String,
-    /// The list of Dukes by which it votes.
+    /// The version of the roster by which it votes.
     pub version: Version,
-    /// Whether it knows that this list is in force, so that the next one may follow.
+    /// Whether it knows that this roster is active, so that the next one may follow.
     pub in_force: bool,
-    /// The ids of the Dukes of which a majority is needed: of the list before, as long as this one is not known to be in
-    /// force. None before it was told, or if it does not know them.
+    /// The IDs of the Dukes among which a majority is needed. They come from the previous roster until the current one is
+    /// known to be active. Empty if the Duke has no roster or does not know them.
     pub electors: Vec<String>,
-    /// The list before and its Dukes, as long as this one is not known to be in force. Nothing if the Duke does not know
-    /// them.
+    /// The previous roster's version and members, until the current one is known to be active. `None` if the Duke does not
+    /// know them.
     pub former: Option<(Version, Vec<Member>)>,
-    /// The number of its list of data nodes.
+    /// The version of its list of data servers.
     pub nodes_version: u64,
     /// How many Dukes must agree that the master is down.
     pub quorum: u32,
-    /// The Dukes it was told of, itself included.
+    /// The members of its roster, including itself.
     pub members: Vec<Member>,
-    /// The addresses of those of them that it has lost.
+    /// The addresses of the members that it considers down.
     pub lost_members: Vec<SocketAddr>,
-    /// The data nodes it was told of.
+    /// The data servers that the operator has listed with it.
     pub nodes: Vec<KnownNode>,
-    /// Why there is no master or no promotion now; empty if there is nothing to say.
+    /// Why there is currently no master or no promotion. Otherwise empty.
     pub reason: String,
-    /// Members, by their run ids, where its login is refused, and in which words.
+    /// The members that reject its login, by run ID, with their error messages.
     pub refused_by: BTreeMap<String, String>,
-    /// Sentinel settings as it has them (`down-after-milliseconds`, …).
+    /// Its current Sentinel settings, such as `down-after-milliseconds`.
     pub settings: BTreeMap<String, String>,
-    /// The file of the certificate that it has read; empty if it speaks no TLS.
+    /// The certificate file that it has loaded. Empty without TLS.
     pub certificate: String,
-    /// What tells the passwords that it has read from others.
+    /// A fingerprint of the passwords that it has loaded.
     pub passwords: String,
-    /// How the master came about, if this Duke made it and has not been started anew since.
+    /// Details of the last master change, if this Duke led it and has not restarted since.
     pub account: Option<Account>,
-    /// What the master before had written that the group has given up, if that came back with it.
+    /// The bytes of unreplicated writes that the previous master discarded, if it rejoined with any.
     pub given_up_bytes: Option<u64>,
-    /// The data nodes' external addresses; `None` if the Duke has no external port.
+    /// The data servers' external addresses. `None` if the Duke has no external port.
     pub external: Option<BTreeMap<SocketAddr, ExternalAddress>>,
 }
 
-/// How a master came about.
+/// The cause and timings of a master change.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Account {
-    /// What the Dukes had found of the one before; empty if it was well.
+    /// Why the Dukes considered the previous master down. Empty if it was healthy.
     pub evidence: String,
-    /// How many milliseconds each stage took, by its name.
+    /// The duration of each stage in milliseconds, by stage name.
     pub stages: BTreeMap<String, u64>,
 }
 
 impl DukeReport {
-    /// How many Dukes there are on its list, 0 before it was told.
+    /// The number of Dukes in its roster, or 0 if it has none yet.
     #[must_use]
     pub fn size(&self) -> u32 {
         u32::try_from(self.members.len()).unwrap_or(u32::MAX)
     }
 
-    /// Whether that Duke is on its list.
+    /// Whether `duke` is in its roster.
     #[must_use]
     pub fn lists(&self, duke: &Self) -> bool {
         self.members.iter().any(|one| one.id == duke.id)
@@ -174,13 +173,13 @@ impl DukeReport {
             || !matches!(self.failover_state.as_str(), "" | "none" | "no_failover")
     }
 
-    /// Whether it was elected to replace the master. Who only stands for that may do so in vain for ever.
+    /// Whether it was elected to lead a failover. A mere candidate does not count, because it may never win.
     #[must_use]
     pub fn leads_failover(&self) -> bool {
         self.is_failing_over() && !matches!(&self.failover_state[..], "none" | "wait_start")
     }
 
-    /// Whether this Duke holds the master for dead, alone or with others.
+    /// Whether this Duke considers the master down, subjectively or objectively.
     #[must_use]
     pub fn holds_master_down(&self) -> bool {
         let is_down = |flag: &String| flag == "s_down" || flag == "o_down";
@@ -191,31 +190,31 @@ impl DukeReport {
 /// The field of a Duke that waits for a request to fail over. Every supported Duke reports it.
 const AWAITS_REQUEST: &str = "awaits-request";
 
-/// An order to seed a group: all it has to know to have memory.
+/// The arguments of `DUKE SEED`, from which a Duke builds its election state at a bootstrap.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Seed {
-    /// The generation, one more than any before.
+    /// The new generation, one more than any before.
     pub generation: u64,
     /// The group's master.
     pub master: SocketAddr,
-    /// The epoch in which it was chosen.
+    /// The epoch in which that master was selected.
     pub epoch: u64,
 }
 
-/// Asks a Duke for its status.
+/// Queries a Duke's status.
 ///
 /// # Errors
-/// When the connection breaks, or the answer is late or no status.
+/// If the connection breaks, or the reply is late or malformed.
 pub async fn fetch_report(connection: &Connection) -> Result<DukeReport, Error> {
     let answer: Value = connection.ask(cmd("DUKE").arg("STATUS")).await?;
     let address = connection.address();
     read_status(&answer).map_err(|message| Error::Garbled { address, message })
 }
 
-/// Tells a Duke the whole list of Dukes.
+/// Sends a Duke the complete roster.
 ///
 /// # Errors
-/// When it cannot be reached, holds a newer one (`STALE`), or cannot take it yet (`EARLY`).
+/// If the Duke is unreachable, holds a newer roster (`STALE`), or cannot accept this one yet (`EARLY`).
 pub async fn tell_roster(
     address: SocketAddr,
     credentials: &Credentials,
@@ -236,10 +235,10 @@ fn add_members(command: &mut redis::Cmd, quorum: u32, members: &[Member]) {
     }
 }
 
-/// Tells a Duke the whole list of data nodes of record.
+/// Sends a Duke the complete list of the group's data servers.
 ///
 /// # Errors
-/// When it cannot be reached or has a newer one (`STALE`).
+/// If the Duke is unreachable or holds a newer list (`STALE`).
 pub async fn tell_nodes(
     address: SocketAddr,
     credentials: &Credentials,
@@ -273,10 +272,10 @@ pub async fn tell_external(
     order(address, credentials, &command, limit).await
 }
 
-/// Gives a Duke memory of the group, which has these Dukes from now on.
+/// Bootstraps a Duke's election state with this master and these members.
 ///
 /// # Errors
-/// When it cannot be reached, or knows something newer (`STALE`).
+/// If the Duke is unreachable or has newer state (`STALE`).
 pub async fn seed(
     address: SocketAddr,
     credentials: &Credentials,
@@ -295,10 +294,10 @@ pub async fn seed(
     order(address, credentials, &command, limit).await
 }
 
-/// Changes one Sentinel setting of a living Duke.
+/// Changes one Sentinel setting of a running Duke.
 ///
 /// # Errors
-/// When it cannot be reached or refuses the value.
+/// If the Duke is unreachable or rejects the value.
 pub async fn set(
     address: SocketAddr,
     credentials: &Credentials,
@@ -311,11 +310,11 @@ pub async fn set(
     order(address, credentials, &command, limit).await
 }
 
-/// Asks a Duke to move the master away from a server: to a second one, or to whoever is best. Where another one than
-/// the first is master already, nothing happens.
+/// Requests a switchover from the server `from` to the server `to`, or to the best replica if `to` is `None`. Succeeds
+/// without effect if `from` is no longer the master.
 ///
 /// # Errors
-/// When it cannot be reached or cannot do it now (`NOGOODSLAVE`, `INPROG`, `NOMAJORITY`).
+/// If the Duke is unreachable or cannot switch over now (`NOGOODSLAVE`, `INPROG`, `NOMAJORITY`).
 pub async fn hand_over(
     address: SocketAddr,
     credentials: &Credentials,
@@ -442,7 +441,7 @@ fn read_external(table: &Value) -> BTreeMap<SocketAddr, ExternalAddress> {
     rows.into_iter().filter_map(entry).collect()
 }
 
-/// How the master came about, if there are stages.
+/// Parses the details of the last master change. Returns `None` if the status has no stage timings.
 fn read_account(evidence: &str, stages: Option<&Value>) -> Result<Option<Account>, String> {
     let Some(stages) = stages else {
         return Ok(None);
@@ -491,13 +490,13 @@ fn read_member(row: &[String]) -> Result<Member, String> {
     })
 }
 
-/// A member's address, if the Duke finds it down.
+/// A member's address, if the Duke considers it down.
 fn lost(row: &[String]) -> Option<SocketAddr> {
     let member = read_member(row).ok()?;
     (row.get(MEMBER_STATE)? == "down").then_some(member.address)
 }
 
-/// A member's id and why it refuses the Duke's login, if it does and the Duke says so.
+/// A member's ID and the error with which it rejects the Duke's login, if the row has one.
 fn refusal(row: &[String]) -> Option<(String, String)> {
     let (id, refusal) = (row.first()?, row.get(MEMBER_REFUSAL)?);
     (!refusal.is_empty()).then(|| (id.clone(), refusal.clone()))

@@ -1,26 +1,25 @@
-//! The names of a server's stream of writes, by which offsets can be compared. Pure.
+//! A server's replication IDs, which decide whether its offset can be compared with another server's. No I/O.
 //!
-//! A server names its stream (`master_replid`) and, if it was promoted or follows somebody who was,
-//! the stream that this one goes on from (`master_replid2`) and where it left it
-//! (`second_repl_offset`). Offsets of one stream can be compared; offsets of different streams say
-//! nothing. A server that reads an RDB file as a replica takes name and offset from it; one that
-//! reads an append-only file begins a stream of its own.
+//! A server reports its replication ID (`master_replid`). If it or its master was promoted, it also reports the previous ID
+//! (`master_replid2`) and the offset at which the two diverge (`second_repl_offset`). Offsets are comparable only within
+//! one replication ID. A replica that loads an RDB file takes its ID and offset from that file. A server that loads an AOF
+//! starts a new ID.
 
 use super::info::Info;
 
-/// The history of one server's data.
+/// The current and previous replication ID of one server.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct History {
-    /// The name of its stream of writes.
+    /// The current replication ID.
     pub id: String,
-    /// The stream that this one goes on from, empty if there is none.
+    /// The previous replication ID. Empty if there is none.
     pub before: String,
-    /// How much of the stream before it holds.
+    /// The offset up to which the server has the data of the previous ID.
     pub left: u64,
 }
 
 impl History {
-    /// Reads the history from an `INFO` reply.
+    /// Reads the replication IDs from an `INFO` reply.
     #[must_use]
     pub fn of(info: &Info) -> Self {
         let before = info.text("master_replid2");
@@ -28,18 +27,18 @@ impl History {
         Self {
             id: info.text("master_replid").to_owned(),
             before: if is_named { before } else { "" }.to_owned(),
-            // The first byte of the present stream; -1 without one before it.
+            // The field is the first offset under the current ID, or -1 without a previous ID.
             left: info.number("second_repl_offset").saturating_sub(1),
         }
     }
 
-    /// Whether this stream goes on from that of `other`.
+    /// Whether this replication ID directly continues that of `other`.
     #[must_use]
     pub fn succeeds(&self, other: &Self) -> bool {
         !self.before.is_empty() && self.before == other.id
     }
 
-    /// The beginning of its name, for people.
+    /// The first eight characters of the replication ID, for messages.
     #[must_use]
     pub fn short(&self) -> &str {
         self.id.get(..8).unwrap_or(&self.id)

@@ -1,9 +1,8 @@
-//! Listens to the Dukes' events and wakes the controller.
+//! Subscribes to the Dukes' events and triggers a reconcile for each.
 //!
-//! One task per Pipeline holds one subscription per Duke. A message is only a reason to look: what
-//! it says is never believed, the reconcile asks the Dukes themselves. Lost connections come back
-//! with a growing pause; messages lost meanwhile cost nothing, since a new subscription wakes the
-//! controller as well.
+//! One task per Pipeline holds one subscription per Duke. An event is only a trigger: its content is ignored, and the
+//! reconcile queries the Dukes itself. Lost connections are retried with back-off. Events missed in between do no harm,
+//! because each new subscription also triggers a reconcile.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -24,34 +23,36 @@ use super::{Credentials, subscription::Subscription};
 /// With this target, `LOG_LEVEL=pipeline_operator=debug` and the traces include this module's messages.
 const LOG_TARGET: &str = "pipeline_operator::redis_client::listen";
 
-/// What a Duke publishes that makes the controller look.
+/// The Duke events that trigger a reconcile.
 ///
-/// `+switch-master` is the one that moves clients; the others change what a plan would say.
+/// `+switch-master` requires rerouting clients. The others can change the plan.
 const CHANNELS: [&str; 4] = [SWITCH, "+reboot", SUSPICION, "-sdown"];
 
-/// The event that moves the master.
+/// The event for a master change.
 const SWITCH: &str = "+switch-master";
 
-/// The event by which a Duke holds somebody for dead.
+/// The event with which a Duke marks a server or another Duke as down.
 const SUSPICION: &str = "+sdown";
 
-/// How long a switch is waited for after that before the controller looks. Most failovers are over by then: a look in their
-/// midst would take the time of servers and Dukes, write a status that is false a moment later, and hold up the true one.
+/// How long to wait for `+switch-master` after `+sdown` before reconciling.
+///
+/// Most failovers finish within this time. A reconcile during one would load the servers and Dukes, write a status that is
+/// outdated a moment later, and delay the reconcile that follows the failover.
 const ELECTION: Duration = Duration::from_millis(100);
 
-/// The shortest and longest pause before a lost subscription is tried again.
+/// The minimum and maximum delay before a lost subscription is retried.
 const PAUSE: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(5));
 
 /// What a listener reports.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum DukeEvent {
-    /// A Duke published something else, or a subscription has just begun.
+    /// A Duke published any event other than `+switch-master`, or a subscription has just begun.
     Other,
     /// A Duke published `+switch-master`.
     Switched,
 }
 
-/// Which Dukes of a Pipeline to listen to, and as whom.
+/// The Dukes of a Pipeline to subscribe to, and the login to use.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Targets {
     /// The Dukes' addresses.
@@ -81,7 +82,7 @@ impl<K: std::fmt::Debug> std::fmt::Debug for Listeners<K> {
 }
 
 impl<K: Clone + Ord + Send + Sync + 'static> Listeners<K> {
-    /// No listeners yet; `wake` is called from their tasks.
+    /// Creates an empty set of listeners. Their tasks call `wake` for each event.
     #[must_use]
     pub fn new(wake: impl Fn(&K, DukeEvent) + Send + Sync + 'static) -> Self {
         Self {
@@ -90,7 +91,7 @@ impl<K: Clone + Ord + Send + Sync + 'static> Listeners<K> {
         }
     }
 
-    /// Makes the Pipeline's listener follow exactly `targets`; starts it if there is none.
+    /// Sets the targets of the Pipeline's listener, and starts the listener if there is none.
     pub fn follow(&self, key: &K, targets: Targets) {
         let mut running = self.running.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(listener) = running.get(key) {
@@ -114,7 +115,7 @@ impl<K: Clone + Ord + Send + Sync + 'static> Listeners<K> {
         );
     }
 
-    /// Ends the listener of one Pipeline.
+    /// Stops the listener of one Pipeline.
     pub fn forget(&self, key: &K) {
         let mut running = self.running.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(listener) = running.remove(key) {
@@ -122,7 +123,7 @@ impl<K: Clone + Ord + Send + Sync + 'static> Listeners<K> {
         }
     }
 
-    /// Ends the listeners of all Pipelines that `keep` does not name.
+    /// Stops the listeners of all Pipelines for which `keep` returns false.
     pub fn retain(&self, keep: impl Fn(&K) -> bool) {
         let mut running = self.running.lock().unwrap_or_else(PoisonError::into_inner);
         running.retain(|key, listener| {
@@ -135,7 +136,7 @@ impl<K: Clone + Ord + Send + Sync + 'static> Listeners<K> {
     }
 }
 
-/// One Pipeline's listener: a task per Duke, started and ended as the targets change.
+/// One Pipeline's listener. It starts and stops one task per Duke as the targets change.
 async fn follow(
     mut targets: watch::Receiver<Targets>,
     wake: impl Fn(DukeEvent) + Send + Sync + 'static,
@@ -173,7 +174,7 @@ async fn follow(
     }
 }
 
-/// Holds one subscription for ever, with a growing pause between attempts.
+/// Maintains one subscription indefinitely, with exponential back-off between attempts.
 async fn subscribe(
     address: SocketAddr,
     credentials: &Credentials,
@@ -190,7 +191,7 @@ async fn subscribe(
     }
 }
 
-/// One subscription from connect to loss; `began` is called once it stands.
+/// Runs one subscription until its connection is lost. Calls `began` once it is established.
 async fn listen(
     address: SocketAddr,
     credentials: &Credentials,
@@ -199,7 +200,7 @@ async fn listen(
 ) -> Result<(), super::Error> {
     let subscription = Subscription::open(address, credentials, &CHANNELS).await?;
     began();
-    // Whatever happened while nobody listened has to be looked at once.
+    // Reconcile once, to cover events that were missed while there was no subscription.
     wake(DukeEvent::Other);
     let channels = futures::stream::unfold(subscription, |mut subscription| async move {
         match subscription.next_channel().await {
@@ -214,7 +215,7 @@ async fn listen(
     Ok(())
 }
 
-/// Wakes the controller for each event that is published on these channels, until there are no more.
+/// Calls `wake` for the events of the stream until it ends. After `+sdown`, waits up to [`ELECTION`] for the next event.
 async fn pass_on(mut channels: impl Stream<Item = String> + Unpin, wake: &impl Fn(DukeEvent)) {
     while let Some(mut channel) = channels.next().await {
         if channel == SUSPICION

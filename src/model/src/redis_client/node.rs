@@ -1,8 +1,8 @@
-//! Questions and orders to one data node (Redis or Valkey server).
+//! The operator's queries and commands to one data server (Redis or Valkey).
 //!
-//! The only order that changes a node's role is [`promote`], for seeding a group that has no Duke
-//! majority with memory; everything else about roles is the Dukes' business. It is conditional: a
-//! node that is not what was chosen any more is left alone.
+//! The Dukes normally decide all roles. The operator changes one only when they cannot: [`promote`] bootstraps a group in
+//! which no majority of Dukes has election state, and [`replicate()`] serves restores and standbys. Both check the server
+//! first, and leave it alone if it has changed since the decision.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -28,39 +28,39 @@ pub mod shard;
 mod translation;
 mod usage;
 
-/// The directive with the password that a node shows to its master. Its value is told by its hash.
+/// The directive with the password that a replica sends to its master. Reports contain only its hash.
 pub const MASTER_PASSWORD: &str = "masterauth";
-/// The directive that says how many seconds pass between two pings of a master to its replicas.
+/// The directive that sets the seconds between a master's pings to its replicas.
 pub const HEARTBEAT_PERIOD: &str = "repl-ping-replica-period";
 
-/// The address that a node's configuration names as its master: nothing listens there, so the node
-/// is a replica of nothing until somebody gives it a role.
+/// The placeholder master address in every server's configuration. Nothing listens there, so a new server is a replica
+/// without a master until a Duke or the operator assigns its role.
 pub const NOWHERE: (&str, u16) = ("127.0.0.1", 1);
 
-/// What a data node says it is.
+/// The role that a data server reports.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Role {
     /// It accepts writes.
     Master,
-    /// It follows another node.
+    /// It replicates from another server.
     Replica {
-        /// The host it was told to follow, as it prints it.
+        /// Its configured master host, as it reports it.
         host: String,
-        /// The port it was told to follow.
+        /// Its configured master port.
         port: u16,
         /// Whether its link is up.
         link_up: bool,
-        /// Whether a first or full synchronisation is under way.
+        /// Whether a full sync is in progress.
         syncing: bool,
     },
 }
 
-/// Whose server it is. Either reads what older ones of its own kind have written, and not all of the other's.
+/// The server product. Each reads the files of its own older releases, but not all files of the other product.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Product {
     /// Redis.
     Redis,
-    /// Valkey, which went its own way after Redis 7.2.
+    /// Valkey, which was forked from Redis 7.2.
     Valkey,
 }
 
@@ -74,43 +74,42 @@ impl Product {
     }
 }
 
-/// What a data node reported about itself.
+/// What a data server reported about itself.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct NodeReport {
     /// Its role.
     pub role: Role,
-    /// Bytes of the replication stream it has processed (as master: has produced). One that holds
-    /// no known part of any stream, as after an aborted synchronisation, says 1.
+    /// Its replication offset. A replica without a known position in any stream, as after an aborted sync, reports 1.
     pub offset: u64,
-    /// The names of its stream of writes.
+    /// Its replication IDs.
     pub history: History,
-    /// For a replica: whether it was in touch with some master since its start, or since it last was one.
+    /// For a replica: whether it has been connected to a master since it started or was last a master itself.
     pub was_in_touch: bool,
-    /// For a replica whose link is up: for how many seconds it has heard nothing.
+    /// For a replica whose link is up: the seconds since it last received anything from its master.
     pub unheard_seconds: u64,
-    /// The identity of its process.
+    /// The run ID of its process.
     pub run_id: String,
-    /// What it is a server of.
+    /// Whether it is Redis or Valkey.
     pub product: Product,
-    /// The server's version text.
+    /// The server's version string.
     pub version: String,
     /// Whether it is still reading its data from disk.
     pub loading: bool,
     /// Number of keys over all databases.
     pub keys: u64,
-    /// How many it read from the last snapshot that it loaded, its own or a master's.
+    /// The number of keys in the last snapshot that it loaded, from its own disk or from a master.
     pub keys_loaded: u64,
-    /// How its log of every write is doing.
+    /// The state of its AOF rewrite.
     pub log: WriteLog,
-    /// What it could not write to its disk when it tried last.
+    /// Which file, if any, it failed to write at the last attempt.
     pub unwritten: Unwritten,
-    /// What becomes of its data when it is told to stop.
+    /// How it will persist its data at shutdown.
     pub last_save: LastSave,
-    /// For a master: how many replicas are connected and online, with their acknowledged offsets.
+    /// For a master: the connected replicas, with their acknowledged offsets.
     pub followers: Vec<Follower>,
-    /// The current values of the configuration keys that were asked for.
+    /// The current values of the requested configuration keys.
     pub config: BTreeMap<String, String>,
-    /// Who may log in, if it was asked and tells.
+    /// Its ACL users, if they were queried and the server listed them.
     pub logins: Option<Logins>,
     /// Its use of memory and connections.
     pub usage: Usage,
@@ -118,27 +117,27 @@ pub struct NodeReport {
     pub cluster: Option<ClusterReport>,
 }
 
-/// A server's log of every write (`appendonly`). When it is switched on, the server first writes down all that it has.
+/// The state of a server's AOF rewrite. Enabling `appendonly` starts a rewrite, which writes out the whole dataset.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub enum WriteLog {
-    /// There is none, or nothing is written anew.
+    /// The AOF is disabled, or no rewrite is running.
     #[default]
     AtRest,
-    /// It is being written anew; if it is the first one, it is not whole before that is done.
+    /// A rewrite is running or scheduled. A newly enabled AOF is incomplete until the first rewrite finishes.
     BeingWritten,
-    /// It could not be written anew. The server tries again by itself.
+    /// The last rewrite failed. The server retries automatically.
     Failed,
 }
 
-/// What a server could not write to its disk. A master takes no writes then.
+/// The file that a server failed to write to disk. A master rejects writes in that state.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub enum Unwritten {
-    /// All is well, as far as is known.
+    /// No failure is reported.
     #[default]
     Nothing,
-    /// A snapshot. One that takes none any more goes on all the same.
+    /// The RDB file. A server whose snapshots have since been disabled still accepts writes.
     Snapshot,
-    /// Its log of every write.
+    /// The AOF.
     Log,
 }
 
@@ -155,14 +154,14 @@ impl Unwritten {
     }
 }
 
-/// What a server has on its disk when it was told to stop.
+/// How a server will persist its data at shutdown.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum LastSave {
-    /// Every write, by its log.
+    /// Its AOF has every write.
     Logged,
-    /// Everything, by a snapshot that it takes then. As far as is known that takes so long: the one before did.
+    /// It saves a snapshot. The duration, if known, is estimated from the previous or the running snapshot.
     Snapshot(Option<Duration>),
-    /// What it had some time ago: it cannot write its AOF or snapshots, goes on, and is killed in the end.
+    /// It cannot write its AOF or a snapshot. It will refuse to stop and eventually be killed, leaving only older data on disk.
     Fails,
 }
 
@@ -215,7 +214,7 @@ impl NodeReport {
         RdbFormat::of_release(self.product == Product::Valkey, &self.version)
     }
 
-    /// Whether the node is a replica of nothing, as every freshly started node is.
+    /// Whether the server is a replica without a master, as every newly started server is.
     #[must_use]
     pub fn is_blank(&self) -> bool {
         match &self.role {
@@ -224,20 +223,22 @@ impl NodeReport {
         }
     }
 
-    /// Whether a replica's data has a place in the stream that it names. One without says 1 for its offset. The first copy that a
-    /// master gives may be at 0, with all that it had written until then.
+    /// Whether the server's offset is a real position under its replication ID.
+    ///
+    /// A replica without one reports 1. Offset 0 is valid for a replica with keys, because a master's first full sync can
+    /// be at offset 0 and still contain everything written before it.
     #[must_use]
     pub fn has_place(&self) -> bool {
         self.offset > 1 || (self.offset == 0 && self.keys > 0 && self.role != Role::Master)
     }
 
-    /// Whether the node is a replica that has got nothing from any master, and is getting nothing.
+    /// Whether the server is a replica that has never received data from a master and is not syncing now.
     #[must_use]
     pub fn was_never_served(&self) -> bool {
         matches!(self.role, Role::Replica { syncing: false, .. }) && !self.was_in_touch
     }
 
-    /// Whether the node follows `master` with its link up and nothing left to synchronise.
+    /// Whether the server replicates from `master`, with its link up and no sync or load in progress.
     #[must_use]
     pub fn is_in_sync_with(&self, master: IpAddr) -> bool {
         match &self.role {
@@ -248,8 +249,8 @@ impl NodeReport {
         }
     }
 
-    /// Whether a replica's link is up, and its master's heartbeat is two seconds overdue. It gives such a link up only after
-    /// `repl-timeout`, a minute unless set.
+    /// Whether a replica's link is up but its master's ping is two seconds overdue. The replica itself drops such a link
+    /// only after `repl-timeout`, which defaults to a minute.
     #[must_use]
     pub fn is_link_silent(&self) -> bool {
         let period = self.config.get(HEARTBEAT_PERIOD);
@@ -257,7 +258,7 @@ impl NodeReport {
         self.unheard_seconds >= period.saturating_add(2)
     }
 
-    /// Whether the node was told to follow `master`.
+    /// Whether the server is configured to replicate from `master`.
     #[must_use]
     pub fn follows(&self, master: IpAddr) -> bool {
         match &self.role {
@@ -313,7 +314,7 @@ impl NodeReport {
     }
 }
 
-/// Valkey prints its own version beside the Redis version it is compatible with.
+/// The server's own version. Valkey also reports the Redis version with which it is compatible.
 fn version(info: &Info) -> String {
     match info.text("valkey_version") {
         "" => info.text("redis_version").to_owned(),
@@ -341,10 +342,10 @@ fn followers(info: &Info) -> Vec<Follower> {
         .collect()
 }
 
-/// Asks a node for its role, its data, the given configuration keys, and who may log in.
+/// Queries a server's role, data, ACL users and the given configuration keys.
 ///
 /// # Errors
-/// When the connection breaks, or an answer does not come in time.
+/// If the connection breaks or a reply times out.
 pub async fn fetch_report(
     connection: &Connection,
     keys: &BTreeSet<String>,
@@ -360,7 +361,7 @@ pub async fn fetch_report(
         report.config = directives(replies.parse()?);
     }
     report.logins = client_access::logins(connection, replies.parse()).await?;
-    // A server that lists its users has also granted the right to this.
+    // A server that allows `ACL LIST` also allows `CLIENT NO-EVICT`.
     if report.logins.is_some() {
         connection.exempt_from_eviction().await?;
     }
@@ -380,21 +381,21 @@ fn directives(found: BTreeMap<String, String>) -> BTreeMap<String, String> {
     entries.collect()
 }
 
-/// What a node must still be when the order to become master reaches it.
+/// The state that a server must still have when the operator promotes it.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Expected {
-    /// The process.
+    /// The run ID of its process.
     pub run_id: String,
-    /// The name of its stream of writes.
+    /// Its replication ID.
     pub history: String,
-    /// How much of it there was when it was chosen.
+    /// Its offset when it was selected.
     pub offset: u64,
-    /// Whether it may be in touch with a master: only when a human chose it, or that master is known to have ended.
+    /// Whether its link to a master may be up. True only if a user selected it, or that master is known to have stopped.
     pub may_be_linked: bool,
 }
 
 impl Expected {
-    /// What keeps a node from being promoted, if anything.
+    /// Why the server must not be promoted, if its report does not match.
     #[must_use]
     pub fn objection(&self, report: &NodeReport) -> Option<String> {
         let Self {
@@ -432,15 +433,14 @@ impl Expected {
     }
 }
 
-/// Makes a node the first master of a group that has none, if it is still what was chosen.
+/// Promotes a server in a group without a master, if the server still has the `expected` state.
 ///
-/// Looks on the connection that the order takes, so order and look meet the same process. What may
-/// change between the two is one thing: within that round trip somebody may give the node a master.
-/// A node that is master already stays so. Looks again afterwards: an order counts as carried out
-/// only when the node says that it is master.
+/// The check and the promotion use one connection, so both reach the same process. The only remaining race is that another
+/// client assigns the server a master within that round trip. A server that is already master is left as it is. The
+/// promotion succeeds only if the server then reports that it is master.
 ///
 /// # Errors
-/// When the node cannot be reached, refuses, or is not what was chosen.
+/// If the server is unreachable, refuses, or is not in the expected state.
 pub async fn promote(
     address: SocketAddr,
     credentials: &Credentials,
@@ -486,10 +486,11 @@ async fn complete_report(connection: &Connection, text: String) -> Result<NodeRe
     Ok(report)
 }
 
-/// Sets one configuration key on a living node. It may have no room for another connection than the one that is kept.
+/// Sets one configuration key on a running server. Takes an existing connection, because a server at `maxclients` accepts
+/// no new one.
 ///
 /// # Errors
-/// When the node cannot be reached or refuses the value; its words are in the error.
+/// If the server is unreachable or rejects the value. The error quotes its reply.
 pub async fn set_config(connection: Connection, key: &str, value: &str) -> Result<(), Error> {
     let is_published = published::withdraw(&connection, key).await?;
     connection
@@ -501,10 +502,10 @@ pub async fn set_config(connection: Connection, key: &str, value: &str) -> Resul
     Ok(())
 }
 
-/// Sets several configuration keys on a living node at once: all of them, or none.
+/// Sets several configuration keys on a running server atomically.
 ///
 /// # Errors
-/// When the node cannot be reached or refuses a value; its words are in the error.
+/// If the server is unreachable or rejects a value. The error quotes its reply.
 pub async fn set_together(
     address: SocketAddr,
     credentials: &Credentials,

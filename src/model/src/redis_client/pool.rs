@@ -1,8 +1,8 @@
-//! Connections that are kept from one look at a group to the next.
+//! A pool that keeps connections open between the reconciles of a group.
 //!
-//! A new connection costs a server a login, and with TLS a handshake in the one thread that also serves its clients. The
-//! operator looks most often just when the master changes, so it keeps what it has opened. A kept connection hides nothing for
-//! long: it is made anew when it breaks, each minute, and whenever the credentials change.
+//! A new connection costs the server a login and, with TLS, a handshake on the thread that also serves its clients. The
+//! operator queries most often during a master change, so it reuses connections. A pooled connection cannot hide a login
+//! problem for long: it is reopened when it breaks, once a minute, and whenever the credentials change.
 
 use std::{
     collections::BTreeMap,
@@ -15,7 +15,7 @@ use tokio::time::Instant;
 
 use super::{Connection, Credentials, Error, info::Info, node::Usage};
 
-/// How long a connection is used. Only a new one shows whether the server still takes our password and certificate.
+/// How long a connection is reused. Only a new one shows whether the server still accepts the operator's password and certificate.
 const AGE_MAX: Duration = Duration::from_mins(1);
 
 /// The connections to the servers and Dukes of one group, one for each address.
@@ -33,24 +33,23 @@ struct Kept {
 }
 
 impl Pool {
-    /// Closes all connections. The next question opens a new one.
+    /// Closes all connections. The next query opens a new one.
     pub fn close(&self) {
         self.kept().clear();
     }
 
-    /// Closes the connections to servers that are no longer asked, such as those of a hibernated group.
+    /// Closes the connections to servers that are no longer queried, such as those of a hibernated group.
     pub fn close_unused(&self) {
         self.kept()
             .retain(|_, kept| kept.opened.elapsed() < AGE_MAX * 2);
     }
 
-    /// Puts questions to a server; `limit` bounds each of them, as in [`Connection::open`].
+    /// Runs `questions` on a pooled connection to the server. `limit` bounds each command, as in [`Connection::open`].
     ///
-    /// They must be safe to repeat. Whoever stops waiting for the answer leaves the connection to the
-    /// next one.
+    /// The commands must be safe to repeat. If the caller cancels the call, the connection stays usable for the next one.
     ///
     /// # Errors
-    /// When the server refuses them or is silent, or a new connection fails.
+    /// If the server refuses or times out, or a new connection fails.
     pub async fn ask<T, F: Future<Output = Result<T, Error>>>(
         &self,
         address: SocketAddr,
@@ -61,7 +60,7 @@ impl Pool {
         let found = self.find(address, credentials);
         if let Some((kept, _)) = found.clone().filter(|(_, age)| *age < AGE_MAX) {
             match questions(Connection { limit, ..kept }).await {
-                // To wait once more would hold up what is known of all the others.
+                // A retry would wait for a second timeout, and delay the results from all other servers.
                 Err(error @ Error::Silent { .. }) => {
                     self.kept().remove(&address);
                     return Err(error);
@@ -112,7 +111,8 @@ impl Pool {
     }
 }
 
-/// Whether a new connection failed because the server has reached `maxclients`. With TLS it closes without saying so.
+/// Whether a new connection failed because the server has reached `maxclients`. With TLS, the server closes it without an
+/// error reply.
 async fn is_full(error: &Error, old: &Connection) -> bool {
     if !matches!(error, Error::Unreachable { .. }) {
         return error.is_max_clients();
@@ -121,7 +121,7 @@ async fn is_full(error: &Error, old: &Connection) -> bool {
     info.is_ok_and(|text| Usage::of(&Info::parse(&text)).uses_connections(90))
 }
 
-/// Whether a new connection may do better. Servers cut their clients off whenever their role changes.
+/// Whether a retry on a new connection may succeed. Servers disconnect their clients whenever their role changes.
 fn is_outlived(error: &Error) -> bool {
     let answer = error.answer();
     answer.is_none_or(|words| words.starts_with("NOAUTH"))

@@ -1,7 +1,8 @@
-//! A RESP2 connection for the sockets that stay open.
+//! A lightweight RESP2 connection for the sockets that stay open.
 //!
-//! The operator keeps nine for a group, and they are almost always idle. The `redis` crate gives each two large buffers, a
-//! task and two queues, which adds up in a large installation. This one has no task, and no buffer between two exchanges.
+//! The operator keeps nine for a default group, and they are almost always idle. The `redis` crate gives each two large
+//! buffers, a task and two queues, which adds up in a large installation. This type has no task, and holds no buffer
+//! between exchanges.
 
 use std::{io, net::SocketAddr};
 

@@ -1,4 +1,4 @@
-//! A subscription to one Duke.
+//! A Pub/Sub connection to one Duke, which detects a dead peer by sending `PING` when idle.
 
 use std::{net::SocketAddr, time::Duration};
 
@@ -13,7 +13,7 @@ use super::{
 /// The time allowed for subscribing, and for the reply to a `PING`.
 const TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The silence after which a `PING` checks that the Duke still has its end of the connection.
+/// The idle time after which a `PING` checks that the connection is still alive.
 pub(super) const PING_PERIOD: Duration = Duration::from_secs(30);
 
 /// Room for one event.

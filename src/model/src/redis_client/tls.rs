@@ -1,7 +1,7 @@
-//! Connections by TLS: whom the operator believes, and which servers it asks in that way.
+//! The operator's TLS connections to a group: which certificates it trusts, and which servers it reaches over TLS.
 //!
-//! A server has to show a certificate that one of the group's authorities vouches for and that names one
-//! of the group's hosts. It may have run out: nobody could give the server another one otherwise.
+//! A server must present a certificate that is signed by one of the group's CAs and names one of the group's hosts. An
+//! expired certificate is accepted, because the operator could not otherwise connect to replace it.
 
 use std::{
     collections::BTreeSet,
@@ -23,18 +23,18 @@ use crate::{
 /// How the servers of one group are reached by TLS.
 #[derive(Clone)]
 pub struct Tls {
-    /// Nothing while no certificate is known that servers might believe: those who speak TLS are not asked then.
+    /// `None` while the operator has no certificate that the servers would accept. Servers that use TLS are then not queried.
     identity: Option<Identity>,
-    /// The addresses of servers that speak no TLS yet. All others are asked by TLS, so that no password is told in
-    /// clear to one that was not known a moment ago.
+    /// The addresses of servers that do not use TLS yet. All others are reached over TLS, so that no password is sent in
+    /// plaintext to a server that has only just appeared.
     plain: BTreeSet<IpAddr>,
 }
 
-/// Who the operator is, and whom it believes.
+/// The operator's client certificate and trusted CAs.
 #[derive(Clone)]
 struct Identity {
     connector: TlsConnector,
-    /// What the connector was made from, to compare.
+    /// The certificate, CAs and hosts from which the connector was built, for comparison.
     made_from: Arc<(Certificate, Vec<String>, Vec<String>)>,
 }
 
@@ -59,11 +59,11 @@ impl PartialEq for Tls {
 impl Eq for Tls {}
 
 impl Tls {
-    /// Believes servers of `hosts` for which `authorities` vouch, and shows them `certificate` if they ask. Those at
-    /// the addresses `plain` speak no TLS.
+    /// Trusts servers whose certificate names one of `hosts` and is signed by one of `authorities`, and presents
+    /// `certificate` on request. Servers at the addresses in `plain` are reached without TLS.
     ///
     /// # Errors
-    /// Texts that cannot be read.
+    /// If a certificate or the key cannot be parsed.
     pub fn new(
         certificate: &Certificate,
         authorities: &[String],
@@ -92,7 +92,7 @@ impl Tls {
         })
     }
 
-    /// The same with other servers that speak no TLS. Sessions with those that do are taken up again.
+    /// A copy with another set of plaintext servers. It shares the connector, so TLS sessions can be resumed.
     #[must_use]
     pub fn beside(&self, plain: BTreeSet<IpAddr>) -> Self {
         Self {
@@ -101,7 +101,7 @@ impl Tls {
         }
     }
 
-    /// Whether it was made from these, as [`Tls::new`] takes them.
+    /// Whether it was built from these arguments of [`Tls::new`].
     #[must_use]
     pub fn is_of(
         &self,
@@ -115,7 +115,7 @@ impl Tls {
         })
     }
 
-    /// Reaches nobody but those at the addresses `plain`, who speak no TLS.
+    /// Settings that can reach only the plaintext servers at the addresses in `plain`.
     #[must_use]
     pub fn without_certificate(plain: BTreeSet<IpAddr>) -> Self {
         Self {
@@ -124,19 +124,19 @@ impl Tls {
         }
     }
 
-    /// The same for some of the servers only.
+    /// Drops the plaintext addresses that are not among `servers`.
     #[must_use]
     pub fn only_for(mut self, servers: &BTreeSet<IpAddr>) -> Self {
         self.plain.retain(|server| servers.contains(server));
         self
     }
 
-    /// Whether a server is to be asked by TLS.
+    /// Whether `server` must be reached over TLS.
     pub(super) fn is_spoken_by(&self, server: SocketAddr) -> bool {
         !self.plain.contains(&server.ip())
     }
 
-    /// Connects to a server that is known by this address.
+    /// Connects to the server that is identified by this address. For a data server, the TLS port replaces the plaintext port.
     ///
     /// # Errors
     /// When the connection or the handshake fails.

@@ -1,4 +1,4 @@
-//! What the API server says of a pod, reduced to what a plan looks at. Pure.
+//! Reduces a Pod object to the facts that the planner uses. No I/O.
 
 use std::{collections::BTreeSet, net::IpAddr, time::Duration};
 
@@ -17,108 +17,108 @@ use crate::{
     render::{pod::HTTPS, server_config::DATA_FOLDER},
 };
 
-/// Where a pod is in its life.
+/// A pod's lifecycle phase.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Phase {
-    /// It has ended, well or not, and will not run again.
+    /// The pod has succeeded or failed, and will not run again.
     Over,
-    /// It waits for a node, an image, a volume.
+    /// The pod is waiting for a node, an image or a volume.
     Pending,
-    /// Its main container was started.
+    /// The pod's main container has been started.
     Running,
-    /// Its node does not tell.
+    /// The pod's node does not report its state.
     Unknown,
 }
 
-/// How far the main container of a pod, the data server's or the Duke's, has ever come.
+/// The state of a pod's main container, which runs the data server or the Duke.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum MainContainer {
-    /// It was never started: there is nothing in this pod that could be lost with it.
+    /// The container has never started, so the pod holds nothing that could be lost.
     NeverRan,
-    /// It ran before and does not run now.
+    /// The container has run before, but is not running now.
     Stopped,
-    /// It runs.
+    /// The container is running.
     Running,
 }
 
-/// Why a pod is not ready although its main container was when last seen.
+/// Why a pod is not Ready although its main container was last reported ready.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Hindrance {
-    /// Another container is not, as an exporter that ends whenever it starts.
+    /// Another container is not ready, such as an exporter in a crash loop.
     Sidecar,
-    /// Its kubelet no longer reports. The node may be off, or everything else on it may run.
+    /// The kubelet has stopped reporting. The node may be powered off, or its pods may still be running.
     SilentKubelet,
 }
 
-/// The facts of one pod.
+/// The observed state of one pod.
 #[derive(Clone, Debug, Eq, PartialEq)]
 #[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 pub struct PodFacts {
     /// Its name.
     pub name: String,
-    /// What tells it from a later pod of the same name.
+    /// Its UID, which distinguishes it from a later pod of the same name.
     pub uid: String,
-    /// The version that a deletion carries as its precondition.
+    /// Its `resourceVersion`, used as a precondition for deletion.
     pub resource_version: String,
-    /// How long it may take to stop.
+    /// Its termination grace period.
     pub grace_period: Duration,
     /// Its address, once it has one.
     pub ip: Option<IpAddr>,
-    /// Its address of the other family, on a cluster that has two. Services may lead to that one.
+    /// Its address in the other IP family, on a dual-stack cluster. Services may route to that one.
     pub second_ip: Option<IpAddr>,
     /// Its node, once it has one.
     pub node: Option<String>,
     /// That node's zone, from the pod's label. Without one, the operator reads it from the Node.
     pub zone: Option<String>,
-    /// Where it is in its life.
+    /// Its lifecycle phase.
     pub phase: Phase,
-    /// Whether all its probes pass.
+    /// Whether its `Ready` condition is True.
     pub ready: bool,
     /// When that last changed.
     pub readiness_since: Option<Timestamp>,
-    /// Why it is not ready, if that is not for its main container.
+    /// Why it is not ready, if the main container is not the cause.
     pub hindrance: Option<Hindrance>,
     /// Whether it is being deleted.
     pub terminating: bool,
-    /// When it is to be gone, if it is being deleted: its grace period ends then.
+    /// When its grace period ends, if it is being deleted.
     pub gone_by: Option<Timestamp>,
-    /// The StatefulSet revision it was made from, empty for other pods.
+    /// Its StatefulSet revision. Empty for other pods.
     pub revision: String,
-    /// The role in its label.
+    /// The value of its role label.
     pub role: Option<String>,
-    /// Why it does not start, if the API server says so.
+    /// Why it does not start or keep running, if its status shows a reason.
     pub trouble: Option<String>,
     /// The image of its main container, as its spec names it.
     pub image: Option<String>,
-    /// How far its main container has come.
+    /// The state of its main container.
     pub main: MainContainer,
-    /// The claim of its volume, by name, if it has one of its own, which stays when the pod goes.
+    /// The name of the PVC that holds its data, if it has one. A PVC outlives the pod.
     pub claim: Option<String>,
-    /// Since when it has no node because that claim has no volume yet.
+    /// Since when it has been unschedulable because that PVC is missing or unbound.
     pub claim_awaited_since: Option<Timestamp>,
-    /// When its kubelet was last asked to renew its files.
+    /// When the operator last prompted the kubelet to refresh its mounted files.
     pub files_requested: Option<Timestamp>,
-    /// Whether its kubelet probes it by TLS. A pod from before TLS was enabled has no certificate.
+    /// Whether the kubelet probes it over TLS. A pod created before TLS was enabled has no certificate.
     pub is_probed_by_tls: bool,
     /// Whether its `installer` container mounts the agent's Secret, as in every data pod that this operator can manage.
     pub has_forwarder: bool,
     /// The memory limit of its main container, in bytes.
     pub memory_limit: Option<u64>,
-    /// When its main container ended, if its latest end was an OOM kill.
+    /// When its main container was OOM-killed, if its current or last state records that.
     pub oom_killed_at: Option<Timestamp>,
     /// When it was created.
     pub created: Option<Timestamp>,
     /// Its in-place resize, if it is marked for one.
     pub resize: Option<resize::ResizeFacts>,
-    /// The latest restart of its main container, unless that is bound to fail again.
+    /// The latest restart of its main container, unless the container is certain to fail again.
     pub restart: Option<restart::Restart>,
 }
 
-/// Whoever is stopped by a kubelet that lives is gone so long after its time.
+/// How long after the end of its grace period a healthy kubelet has certainly removed a pod.
 const OVERDUE: SignedDuration = SignedDuration::from_secs(15);
 
 impl PodFacts {
-    /// Reads a pod; `None` for one without a name or uid, which the API server never sends.
+    /// Reads a pod. Returns `None` if it has no name or UID, which the API server never omits.
     #[must_use]
     pub fn of(pod: &Pod) -> Option<Self> {
         let meta = &pod.metadata;
@@ -182,46 +182,47 @@ impl PodFacts {
         own.any(|address| addresses.contains(address))
     }
 
-    /// Whether its processes are gone for good, so that its address may be someone else's.
+    /// Whether its processes have ended permanently, so that another pod may have its address.
     #[must_use]
     pub fn is_over(&self) -> bool {
         self.phase == Phase::Over
     }
 
-    /// Whether its server has to be reckoned with: it runs, and is not being stopped. One that should be gone by now may run for
-    /// hours: its node has lost touch with the API server, and maybe with nobody else.
+    /// Whether its server may still serve clients: the pod is running, and is either not terminating or overdue.
+    ///
+    /// An overdue pod may run for hours. Its node has lost contact with the API server, but perhaps not with clients.
     #[must_use]
     pub fn may_serve(&self, now: Timestamp) -> bool {
         self.is_running() && (!self.terminating || self.is_overdue(now))
     }
 
-    /// Whether it was deleted, and should be gone by now.
+    /// Whether it still exists well after the end of its deletion grace period.
     #[must_use]
     pub fn is_overdue(&self, now: Timestamp) -> bool {
         self.gone_by
             .is_some_and(|by| now.duration_since(by) > OVERDUE)
     }
 
-    /// Whether it has been ready, or unready, for so long.
+    /// Whether its readiness has been unchanged for at least `time`.
     #[must_use]
     pub fn has_been_so_for(&self, time: SignedDuration, now: Timestamp) -> bool {
         self.readiness_since
             .is_none_or(|since| now.duration_since(since) >= time)
     }
 
-    /// Whether its processes may run: also those of a pod that is deleted, which its kubelet may not have heard of.
+    /// Whether its processes may be running. This includes a deleted pod, whose kubelet may not have seen the deletion.
     #[must_use]
     pub fn is_running(&self) -> bool {
         self.phase == Phase::Running
     }
 
-    /// Whether it counts as ready, and is labelled as one that its group has lost.
+    /// Whether it is Ready, but labelled as out of sync with its group.
     #[must_use]
     pub fn is_ready_in_vain(&self) -> bool {
         self.ready && self.role.as_deref() == Some(label::ROLE_OUT_OF_SYNC)
     }
 
-    /// Whether it may be counted on: running and not on its way out.
+    /// Whether it is running and not terminating.
     #[must_use]
     pub fn is_living(&self) -> bool {
         self.is_running() && !self.terminating
@@ -252,7 +253,7 @@ fn is_probed_by_tls(pod: &Pod) -> bool {
     probes.any(|probe| ours.contains(&probe.port) && probe.scheme.as_deref() == Some(HTTPS))
 }
 
-/// In seconds; the API server writes its default of 30 into every pod.
+/// The grace period in seconds. The API server writes its default of 30 into every pod.
 fn grace_period(pod: &Pod) -> u64 {
     let spec = pod.spec.as_ref();
     let own = spec.and_then(|spec| spec.termination_grace_period_seconds);
@@ -261,8 +262,8 @@ fn grace_period(pod: &Pod) -> u64 {
     given.map_or(30, |seconds| u64::try_from(seconds).unwrap_or(0))
 }
 
-/// A restart in place keeps an emptyDir, so that a pod whose server ran once may hold data for as
-/// long as the pod exists, whatever state its container is in now.
+/// An `emptyDir` survives container restarts. A pod whose server has ever run may therefore hold data for as long as the
+/// pod exists, whatever the container's current state.
 fn main_container(status: Option<&ContainerStatus>) -> MainContainer {
     match status {
         Some(status) if is_running(status) => MainContainer::Running,
@@ -274,7 +275,7 @@ fn main_container(status: Option<&ContainerStatus>) -> MainContainer {
 fn hindrance(pod: &Pod) -> Option<Hindrance> {
     main_status(pod).filter(|main| main.ready)?;
     let status = pod.status.as_ref()?;
-    // An init container that has done its work counts as ready.
+    // An init container that has completed counts as ready.
     let all = [&status.init_container_statuses, &status.container_statuses];
     if all
         .into_iter()
@@ -305,7 +306,7 @@ fn ran_before(status: &ContainerStatus) -> bool {
         || is_terminated(status)
 }
 
-/// The claim that the data lies in. A webhook may have added others.
+/// The PVC mounted at the data directory. A webhook may have added other PVCs.
 fn claim(pod: &Pod) -> Option<String> {
     let spec = pod.spec.as_ref()?;
     let mut mounts = main_spec(pod)

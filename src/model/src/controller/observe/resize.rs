@@ -1,4 +1,4 @@
-//! How far an in-place resize of a pod has come. Pure.
+//! Reads the progress of a pod's in-place resize from its annotations and status. No I/O.
 
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Pod;
@@ -13,7 +13,7 @@ use crate::{
 /// A pod that the operator has marked for an in-place resize.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct ResizeFacts {
-    /// The value of the mark. After a failure, a hyphen and the hashes of the failed template follow.
+    /// The value of the annotation [`label::RESIZING`]. After a failure, a hyphen and the hashes of the failed template follow.
     pub mark: String,
     /// What the pod's spec asks for.
     pub requested: Resources,

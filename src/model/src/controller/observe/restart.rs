@@ -1,11 +1,11 @@
-//! Recognises a main container that the kubelet restarts, and that is likely to run again. Pure.
+//! Recognises a main container that the kubelet is restarting and that is likely to run again. No I/O.
 
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::core::v1::{ContainerStateTerminated, ContainerStatus};
 
 use super::trouble::DIAGNOSES;
 
-/// A container that ran for so long did not fail because of its files or configuration.
+/// A container that ran for this long did not fail because of its files or configuration.
 const STARTUP: SignedDuration = SignedDuration::from_mins(1);
 
 /// The latest restart of a container.
@@ -41,7 +41,7 @@ pub(super) fn of(status: &ContainerStatus) -> Option<Restart> {
     .then(|| Restart::Due(due()))
 }
 
-/// Whether the next start may end differently. A server that refuses its files or configuration does so every time.
+/// Whether a restart may succeed. A server that rejects its files or configuration does so every time.
 fn is_transient(end: &ContainerStateTerminated) -> bool {
     let message = end.message.as_deref().unwrap_or_default();
     let was_stopped =

@@ -1,21 +1,21 @@
-//! Why a pod does not start or does not keep running, in a sentence for people. Pure.
+//! Explains in one sentence why a pod does not start or keep running. No I/O.
 //!
-//! Says the same for as long as the trouble is the same: no counters, no times, no pauses of the
-//! kubelet's, so that a status that quotes it does not change while nothing changes.
+//! The text stays the same as long as the problem does. It omits counters, timestamps and back-off delays, so that a status
+//! that quotes it is not rewritten while nothing changes.
 
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{ContainerStateTerminated, ContainerStatus, Pod, PodCondition};
 
-/// How much is quoted of what a process said last.
+/// The maximum number of characters quoted from a container's last output.
 const WORDS_MAX: usize = 300;
-/// How many lines are quoted of what a process said last.
+/// The maximum number of lines quoted from a container's last output.
 const LINES_MAX: usize = 4;
-/// How the agent's own lines begin, which stand among its server's and have a time each.
+/// The start of the agent's own log lines, which are interleaved with the server's and each carry a timestamp.
 const AGENT_LINE: &str = "{\"timestamp\":";
-/// How the agent begins its explanation of files that the server cannot load.
+/// The prefixes of the agent's diagnoses of files that the server cannot load.
 pub(super) const DIAGNOSES: [&str; 3] = ["DamagedData: ", "MissingModule: ", "UnreadableFormat: "];
 
-/// Why a pod is not ready, if the scheduler or the kubelet says so.
+/// Why a pod is not ready, if the scheduler or the kubelet reports a reason.
 #[must_use]
 pub(super) fn of(pod: &Pod) -> Option<String> {
     let status = pod.status.as_ref()?;
@@ -47,7 +47,7 @@ fn has_recovered(pod: &Pod, container: &ContainerStatus) -> bool {
         .is_some_and(|(started, unready)| started.0 < unready.0)
 }
 
-/// Since when the scheduler has waited for a pod's claim: for it to be seen, or to be given a volume.
+/// Since when the scheduler has waited for a pod's PVC to appear or to be bound.
 pub(super) fn claim_awaited_since(pod: &Pod) -> Option<Timestamp> {
     let condition = unscheduled(pod)?;
     let message = condition.message.as_ref()?.to_lowercase();
@@ -65,7 +65,7 @@ pub(super) fn condition<'a>(pod: &'a Pod, kind: &str) -> Option<&'a PodCondition
     all.find(|condition| condition.type_ == kind)
 }
 
-/// Whether the node controller has taken a pod's readiness away. It leaves that of the containers as it was.
+/// Whether the node controller has marked the pod as not Ready. It leaves `ContainersReady` unchanged when it does so.
 pub(super) fn has_silent_kubelet(pod: &Pod) -> bool {
     let is_taken = |ready: &PodCondition| {
         ready.status != "True" && ready.reason.as_deref() != Some("ReadinessGatesNotReady")
@@ -94,7 +94,7 @@ fn of_container(container: &ContainerStatus) -> Option<String> {
         }
         Some("ErrImagePull" | "ImagePullBackOff") => {
             let why = message.unwrap_or_default();
-            // One of the two quotes the other, and they take turns.
+            // The two reasons alternate, and the message of `ImagePullBackOff` quotes that of `ErrImagePull`.
             let why = why
                 .rsplit_once("ErrImagePull: ")
                 .map_or(why, |(_, why)| why);
@@ -112,7 +112,7 @@ fn of_container(container: &ContainerStatus) -> Option<String> {
     }
 }
 
-/// How a process ended, with what it said last.
+/// Describes how a container terminated, including its last output.
 fn end(state: &ContainerStateTerminated) -> String {
     let reason = match state.reason.as_deref() {
         None | Some("Error" | "") => String::new(),
@@ -125,7 +125,7 @@ fn end(state: &ContainerStateTerminated) -> String {
     }
 }
 
-/// The last lines of a log, without the times in them, and without what the agent said to its server's end.
+/// The agent's diagnosis if the log has one. Otherwise the last lines, without timestamps and without the agent's own lines.
 fn last_words(log: &str) -> String {
     let is_diagnosis = |line: &&str| DIAGNOSES.iter().any(|it| line.starts_with(it));
     if let Some(diagnosis) = log.lines().rfind(is_diagnosis) {
@@ -141,7 +141,7 @@ fn last_words(log: &str) -> String {
     text.chars().take(WORDS_MAX).collect()
 }
 
-/// A line of a server's log without its head: `1:M 28 Nov 2026 10:00:00.000 # text`.
+/// Strips the prefix from a server log line such as `1:M 28 Nov 2026 10:00:00.000 # text`.
 fn without_time(line: &str) -> &str {
     let mut rest = line;
     let mut words = Vec::new();

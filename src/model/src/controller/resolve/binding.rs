@@ -1,4 +1,4 @@
-//! The keys that a spec adds to the Secret for applications. Pure.
+//! Validates `spec.binding.template`, which adds keys to the binding Secret.
 
 use std::collections::BTreeMap;
 
@@ -10,8 +10,8 @@ use crate::{
 
 /// The longest key of a Secret.
 const KEY_MAX: usize = 253;
-/// How often all texts together may name any key, and the one that can be large. Each time is a copy in the memory of an
-/// operator that others rely on, too.
+/// How often all templates together may reference any key, and `certificates`, which can be large. Each reference makes a
+/// copy in the memory of the operator, which other groups share.
 const MENTIONS_MAX: [(&str, usize); 2] = [("$(", 256), ("$(certificates)", 4)];
 
 pub(super) fn resolve(spec: &BindingSpec, problems: &mut Problems) -> BTreeMap<String, String> {

@@ -1,4 +1,4 @@
-//! Server directives from `customConfig`, the `config` map and `modules`.
+//! Parses and validates the server directives in `customConfig`, the `config` map and `modules`.
 
 use serde_json::Value;
 
@@ -101,7 +101,7 @@ fn parse(field: &str, line: &str, problems: &mut Problems) -> Option<Directive> 
     Some(directive)
 }
 
-/// Why a directive may not stand in a spec, with the remedy.
+/// Why a directive is not allowed in a spec, with the remedy.
 fn directive_problem(directive: &Directive) -> Option<String> {
     let name = &directive.name;
     if let Some(remedy) = directive::refusal(name) {

@@ -14,7 +14,7 @@ use crate::api::{
     rule::{DATA_REPLICAS_MAX, GRACE_PERIOD_MAX},
 };
 
-/// How long a data pod may take to stop unless the spec says otherwise, in seconds.
+/// The default termination grace period of a data pod, in seconds.
 const GRACE_PERIOD: i64 = 30;
 /// Where a data server finds its configuration.
 pub const SERVER_CONFIG: &str = "/etc/pipeline/redis.conf";
@@ -89,8 +89,8 @@ pub(super) fn resolve(
     }
 }
 
-/// The part of the spec whose change restarts the pods, for the [template hash](super::template_hashes). A field that restarts
-/// nothing gets a constant. The set has the directives that a server reads only at its start.
+/// The part of the spec whose change restarts the pods, for the [template hash](super::template_hashes). All other fields
+/// are set to constants. The returned set holds the directives that a server reads only at startup.
 pub(super) fn hashed(spec: &DataSpec) -> (DataSpec, BTreeSet<String>) {
     let at_start = |line: &Directive| directive::needs_restart(&line.name);
     let mapped = spec

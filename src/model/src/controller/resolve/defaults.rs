@@ -5,10 +5,10 @@ use kube::ResourceExt as _;
 
 use crate::api::{Pipeline, image, label};
 
-/// What the operator adds to a spec from its own environment.
+/// The defaults that the operator takes from its own environment.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Defaults {
-    /// The image of the Dukes of Pipelines that name none, and of all agents.
+    /// The image of all agents, and the default image of the Dukes.
     pub duke_image: String,
     /// The default server image.
     pub redis_image: String,

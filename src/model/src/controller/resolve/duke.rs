@@ -1,4 +1,4 @@
-//! The Dukes: how many, what they run, and their settings.
+//! Resolves `spec.duke`: the number of Dukes, their command and their settings. Also selects the fields that restart them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,10 +12,9 @@ use crate::api::{
     rule::DUKE_REPLICAS_MAX,
 };
 
-/// What `SENTINEL SET` takes, with the values of a spec that sets nothing.
+/// The default values of the `SENTINEL SET` options.
 ///
-/// A second of silence, as in the rendered configuration of old; everything certain does not wait
-/// for it.
+/// A master counts as down after one second without a reply. A failure that is certain, such as a crash, does not wait for that.
 pub(super) const DUKE_DEFAULTS: [(&str, u64); 3] = [
     ("down-after-milliseconds", 1_000),
     ("failover-timeout", 10_000),
@@ -64,7 +63,7 @@ pub(super) fn resolve(
         None => replicas / 2 + 1,
         Some(quorum) => problems.count("spec.duke.quorum", *quorum, 1, i32::from(replicas.max(1))),
     };
-    // Nobody knows what a command of the user's does.
+    // A custom command may not open the metrics port.
     let tells_metrics = command.is_empty();
     let pods = Section::duke(spec);
     Duke {
@@ -85,8 +84,8 @@ pub(super) fn resolve(
     }
 }
 
-/// The part of the spec whose change restarts the pods, for the [template hash](super::template_hashes). A field that restarts
-/// nothing gets a constant.
+/// The part of the spec whose change restarts the pods, for the [template hash](super::template_hashes). All other fields
+/// are set to constants.
 pub(super) fn hashed(spec: &DukeSpec) -> DukeSpec {
     let spec = spec.clone();
     DukeSpec {
@@ -113,8 +112,8 @@ pub(super) fn hashed(spec: &DukeSpec) -> DukeSpec {
     }
 }
 
-/// Options that older Dukes would refuse go here and not into the ConfigMap, which an operator
-/// upgrade rewrites while pods keep their image and command.
+/// Builds the Duke's command line. Options that older Dukes would reject go here and not into the ConfigMap, because an
+/// operator upgrade rewrites the ConfigMap while pods keep their image and command.
 fn resolve_command(spec: &DukeSpec, problems: &mut Problems) -> Vec<String> {
     let aliases = spec.master_names.iter().map(String::as_str);
     let aliases: BTreeSet<&str> = aliases.filter(|name| *name != MASTER_NAME).collect();

@@ -1,4 +1,4 @@
-//! What a group promises of its clients' writes, and what it takes to keep that.
+//! Validates `spec.durability`, and adds the server directives that its guarantees depend on.
 
 use super::Problems;
 use crate::api::{
@@ -9,11 +9,10 @@ use crate::api::{
     rule,
 };
 
-/// What servers do where confirmed writes are on disks. The first would make nothing durable if it were otherwise; the
-/// second is only what makes the confirmation quick.
+/// The directives for `AckedDurable`. Without the first, no write is durable. The second only makes confirmations fast.
 const LOGGED: [&str; 2] = ["appendonly yes", "appendfsync always"];
 
-/// What a group promises. The directives which that takes are added to those of `data`.
+/// Resolves the durability class, and adds the directives that it needs to `data`.
 pub(super) fn resolve(
     wanted: Option<Durability>,
     data: &mut Data,
@@ -51,7 +50,7 @@ pub(super) fn report_scripts_in_time(data: &mut Data, duke: &Duke) {
     }
 }
 
-/// Has servers write down what they are told, unless the user says how.
+/// Adds the [`LOGGED`] directives unless the user has set them, and rejects the value `no` for either.
 fn log_writes(data: &mut Data, problems: &mut Problems) {
     for line in LOGGED {
         let Ok(Some(needed)) = directive::parse(line) else {

@@ -1,4 +1,4 @@
-//! The metrics exporter of either kind of pod.
+//! Resolves the metrics exporter sidecar of data pods and Duke pods.
 
 use super::{Defaults, Problems, pod_template, requests};
 use crate::api::{

@@ -14,7 +14,7 @@ use crate::api::{
     spec::follow::{NOT_PROMOTED, ONE_SOURCE, ONE_TARGET, RESTORE_UNFINISHED},
 };
 
-/// Adds the three fields to `resolved`. A section is ignored once it is promoted, so it never runs twice.
+/// Adds the three fields to `resolved`. A section is ignored once the group has been promoted, so it never runs twice.
 pub(super) fn resolve(pipeline: &Pipeline, resolved: &mut Resolved, problems: &mut Problems) {
     let (spec, status) = (&pipeline.spec, pipeline.status.as_ref());
     let restore = status.and_then(|it| Some(it.restore.as_ref()?.stage));
@@ -139,7 +139,7 @@ fn is_restoring_itself(pipeline: &Pipeline) -> bool {
         .is_some_and(|it| it.is_source)
 }
 
-/// Whether the servers turned out to have data, and the group has had no master since.
+/// Whether the restore was skipped because the servers already had data, and the group has had no master since.
 fn has_skipped_restore(pipeline: &Pipeline) -> bool {
     let status = pipeline.status.as_ref();
     let status = status.filter(|it| it.last_master.is_none() && it.seed_generation.is_none());
@@ -149,7 +149,7 @@ fn has_skipped_restore(pipeline: &Pipeline) -> bool {
     })
 }
 
-/// Whether the restore pod reads the store of `spec.backup` now, and why. That comes before `spec.bootstrap`.
+/// Whether the restore pod must now read the store of `spec.backup`, and why. That takes precedence over `spec.bootstrap`.
 fn own_store(pipeline: &Pipeline, is_standby: bool) -> Option<OwnStore> {
     let (spec, status) = (&pipeline.spec, pipeline.status.as_ref());
     let backup = spec.backup.as_ref()?;

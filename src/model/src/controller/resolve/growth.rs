@@ -33,7 +33,7 @@ pub(super) fn check(resolved: &Resolved, problems: &mut Problems) {
     }
 }
 
-/// What is wrong with a bound for the size `start`, which `field` sets.
+/// Why `bound` is not a valid growth limit for the initial size `start`, which `field` sets.
 fn mistake(bound: &String, start: Option<&Quantity>, field: &str) -> Option<String> {
     let Some(bytes) = growth::bytes(Some(bound)) else {
         return Some(format!("must be a size such as 8Gi, not {bound:?}"));

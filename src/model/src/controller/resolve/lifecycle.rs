@@ -1,4 +1,4 @@
-//! Pausing, hibernation, automatic failover, and how changes reach pods and volumes.
+//! Resolves pausing, hibernation, automatic failover, and how changes are applied to pods and volumes.
 
 use k8s_openapi::api::{apps::v1::StatefulSet, core::v1::EmptyDirVolumeSource};
 use kube::ResourceExt as _;
@@ -52,7 +52,7 @@ pub fn keep_pinned_template(
     if let Some(pinned) = live.and_then(|live| with_live_size(resolved, spec, live)) {
         *resolved = pinned;
     }
-    // Naming the `emptyDir` volume that the pods already have changes nothing about them.
+    // Declaring the `emptyDir` volume that the pods already have must not restart them.
     let made_for = live.and_then(|live| live.annotations().get(label::MADE_FOR));
     if let Some(made_for) = made_for.filter(|_| has_plain_empty_dir(spec)) {
         let mut unnamed = spec.clone();

@@ -88,8 +88,8 @@ fn is_endpoint(text: &str) -> bool {
     !text.contains(['@', '?', '#']) && text.parse().is_ok_and(is_http)
 }
 
-/// Resolves the pod settings of the section at `path`. What they omit comes from the data pods, so
-/// that a mover is admitted, scheduled and pulled wherever the group is.
+/// Resolves the pod settings of the section at `path`. Omitted settings come from the data pods, so that a mover passes
+/// admission, is scheduled and can pull its image wherever the group runs.
 pub(super) fn pods(
     path: &'static str,
     resources: Option<&ResourceRequirements>,

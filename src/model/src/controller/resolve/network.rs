@@ -1,4 +1,4 @@
-//! From what a spec says of clients' pods to the peers of network policies.
+//! Validates `spec.networking`, and converts its client selectors and IP blocks to network policy peers.
 
 use k8s_openapi::{
     api::networking::v1::NetworkPolicyPeer, apimachinery::pkg::apis::meta::v1::LabelSelector,
@@ -11,7 +11,7 @@ use crate::api::{
     rule::{IP_FAMILIES, NO_SELECTOR},
 };
 
-/// Resolves who may connect; nothing if there are to be no policies.
+/// Resolves the clients that may connect. Returns `None` if network policies are disabled.
 pub(super) fn resolve(
     spec: &NetworkingSpec,
     defaults: &Defaults,

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::{Problem, Problems, Resolved};
 use crate::api::{PipelineSpec, quantity};
 
-/// How the paths of sizes end.
+/// The path suffixes of fields that hold sizes.
 const SIZES: [&str; 7] = [
     ".limits.memory",
     ".requests.memory",

@@ -1,4 +1,4 @@
-//! Where data pods keep their data.
+//! Resolves `spec.pipeline.storage` to an `emptyDir` volume or a claim template.
 
 use k8s_openapi::{
     api::core::v1::{PersistentVolumeClaimSpec, VolumeResourceRequirements},

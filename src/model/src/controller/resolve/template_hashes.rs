@@ -1,12 +1,11 @@
-//! What a user asked of pods, as hashes: whether a pod template was made for the present spec.
+//! Hashes the user's pod settings, to decide whether a pod template is still current for the spec.
 //!
-//! A template is rendered anew only when what the user wrote about its pods changes, never because
-//! another version of the operator renders it otherwise. So only the user's own words and the group's recorded
-//! defaults count here, and nothing that is applied without a new template: numbers of
-//! pods, directives that running servers take, settings of living Dukes.
+//! A template is rendered again only when the user's pod settings change, never because another operator version would
+//! render it differently. The hashes therefore cover only the spec and the group's recorded defaults. They exclude
+//! everything that is applied without a new template: pod counts, live directives and the Dukes' runtime settings.
 //!
-//! A field that is added to the spec later must be left out of JSON when it is not given, or every
-//! hash changes and every Pipeline is rolled by the upgrade.
+//! A new spec field must be omitted from the JSON while it is unset. Otherwise every hash changes, and an operator upgrade
+//! restarts the pods of every Pipeline.
 
 use serde::Serialize;
 
@@ -16,7 +15,7 @@ use crate::{
     render::hash,
 };
 
-/// The hashes of a spec and of the order to restart all pods, if there is one.
+/// The hashes of a spec and of its restart request, if there is one.
 pub(super) fn of(spec: &PipelineSpec, restarted_at: Option<&str>) -> TemplateHashes {
     let PipelineSpec {
         durability,

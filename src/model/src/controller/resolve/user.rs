@@ -1,4 +1,4 @@
-//! From what a spec says of the users of applications to the ACL rules that servers take.
+//! Validates the users in a spec, and converts the permissions of application users to ACL rules.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +9,7 @@ use crate::api::{
     rights::{self, ONE_KIND, RESERVED_USERS},
 };
 
-/// Resolves all of them.
+/// Resolves all entries of `spec.auth.users`.
 pub(super) fn resolve(auth: Option<&AuthSpec>, problems: &mut Problems) -> Vec<User> {
     let Some(auth) = auth else {
         return Vec::new();
@@ -69,7 +69,7 @@ pub(super) fn of_dukes(spec: &DukeSpec, problems: &mut Problems) -> Vec<DukeUser
     spec.users.clone()
 }
 
-/// `names` are those of the earlier entries of the list.
+/// Validates a user's name and Secret. `names` holds the names of the earlier entries, to detect duplicates.
 fn check_login<'a>(
     (name, secret): (&'a str, &PasswordSecret),
     field: &str,
@@ -138,7 +138,8 @@ fn checked(rules: &[String], field: &str, problems: &mut Problems) -> String {
     rights::confined(rules)
 }
 
-/// The rules for typed fields. Servers refuse a pattern behind one that matches everything.
+/// Converts the typed fields to ACL rules. `*` replaces all other patterns, because servers reject a pattern after one that
+/// matches everything.
 fn typed(spec: &UserSpec) -> Vec<String> {
     let all = "*".to_owned();
     let with = |prefix: &'static str, list: &[String]| -> Vec<String> {

@@ -34,8 +34,10 @@ pub fn of_spec(metadata: &ObjectMeta, root: &str, spec: &PipelineSpec) -> Vec<St
     warnings
 }
 
-/// The sections that the applied manifest has as keys without a value, which `kubectl apply` drops. A group with recorded
-/// defaults refuses such a manifest. An older one may have run with it for long, and only gets the warning.
+/// Reports sections that are keys without a value in the applied manifest, which `kubectl apply` drops.
+///
+/// A group with recorded defaults rejects such a manifest. An older group may have run with it for a long time, and only
+/// gets a warning.
 #[must_use]
 pub fn bare_keys(metadata: &ObjectMeta, root: &str, spec: &PipelineSpec) -> Vec<String> {
     let applied = metadata.annotations.as_ref();

@@ -1,33 +1,33 @@
-//! What a Duke says of one data node in `DUKE STATUS`.
+//! Parses a data server's row in the reply to `DUKE STATUS`.
 
 use std::net::SocketAddr;
 
 use super::address;
 use crate::redis_client::node::NOWHERE;
 
-/// Where a node's row names its process.
+/// The column with the server's run ID.
 const RUN_ID: usize = 8;
-/// Where it says why the Duke's login is refused there.
+/// The column with the error by which the server rejects the Duke's login.
 const REFUSAL: usize = 9;
-/// Where it says whether that process has caught up.
+/// The column that shows whether the server process has caught up.
 const CAUGHT_UP: usize = 10;
 
-/// A data node as one Duke sees it; the role fields are the node's own words.
+/// A data server as one Duke sees it. The role fields are as the server reported them.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct KnownNode {
-    /// Where the node listens.
+    /// The server's address.
     pub address: SocketAddr,
     /// Whether the Duke reaches it.
     pub up: bool,
     /// `master`, `replica` or `unknown`.
     pub role: String,
-    /// The host it follows, empty for a master or an unknown one.
+    /// The host that it replicates from. Empty for a master or an unknown role.
     pub master_host: String,
-    /// The port it follows, 0 if none.
+    /// The port that it replicates from, or 0.
     pub master_port: u16,
-    /// Why the Duke's login is refused there, in the server's words; empty if it is not.
+    /// The error with which the server rejects the Duke's login. Otherwise empty.
     pub refusal: String,
-    /// The run id of its process, if the Duke has seen that as master or caught up with the master.
+    /// The server's run ID, if the Duke has seen that process as master or caught up with the master.
     pub caught_up: Option<String>,
 }
 
@@ -50,7 +50,7 @@ impl KnownNode {
         })
     }
 
-    /// Whether the Duke sees the node alive with a role: master, or replica of somebody real.
+    /// Whether the Duke sees the server up, and either as a master or as a replica of an actual server instead of [`NOWHERE`].
     #[must_use]
     pub fn has_lineage(&self) -> bool {
         let nowhere = (self.master_host.as_str(), self.master_port) == NOWHERE;

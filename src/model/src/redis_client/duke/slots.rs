@@ -18,7 +18,7 @@ impl DukeReport {
         version.and_then(|it| it.parse().ok()).unwrap_or(0)
     }
 
-    /// Whether the server that the Duke would promote is no cluster member, so that only the operator can.
+    /// Whether the server that the Duke would promote is not a cluster member, so that only the operator can promote it.
     #[must_use]
     pub fn awaits_bootstrap(&self) -> bool {
         let server = self.settings.get(AWAITS_BOOTSTRAP);

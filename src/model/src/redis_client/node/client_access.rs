@@ -1,4 +1,4 @@
-//! Who may log in at a data node as a client: asked for and changed while it runs, by hashes alone.
+//! Reads and changes the ACL users of a running data server. Passwords in ACL rules are sent and compared only as hashes.
 
 use std::{net::SocketAddr, time::Duration};
 
@@ -14,7 +14,7 @@ pub(super) fn list_command() -> Cmd {
     cmd("ACL").arg("LIST").to_owned()
 }
 
-/// Who may log in, from the reply to [`list_command`]; nothing if the server refuses that command.
+/// Parses the reply to [`list_command`], and refreshes the published settings. Returns `None` if the server refuses that command.
 pub(super) async fn logins(
     connection: &Connection,
     listed: Result<Vec<String>, Error>,
@@ -24,16 +24,16 @@ pub(super) async fn logins(
             published::refresh(connection, &lines).await?;
             Ok(Logins::from_lines(&lines.join("\n")))
         }
-        // One that is busy with a script tells later.
+        // `BUSY` is not a refusal: a server that is running a script will reply later.
         Err(Error::Answered { message, .. }) if !message.starts_with("BUSY") => Ok(None),
         Err(error) => Err(error),
     }
 }
 
-/// Lets exactly these log in as an ordinary client from now on, with or without `CONFIG GET`. Whoever is logged in stays so.
+/// Replaces the passwords of the user `default`, and grants or revokes `CONFIG GET`. Existing connections stay authenticated.
 ///
 /// # Errors
-/// When the node cannot be reached or refuses.
+/// If the server is unreachable or refuses.
 pub async fn set_client_access(
     address: SocketAddr,
     credentials: &Credentials,
@@ -49,11 +49,10 @@ pub async fn set_client_access(
     set_user(address, credentials, CLIENT_USER, &rules, limit).await
 }
 
-/// Applies all of these ACL rules, with a blank between two, or none of them. The user is made if there
-/// is none; whoever is logged in stays so.
+/// Applies these space-separated ACL rules atomically, creating the user if necessary. Existing connections stay authenticated.
 ///
 /// # Errors
-/// When the node cannot be reached or refuses; its words name the rule.
+/// If the server is unreachable or refuses. Its error names the rejected rule.
 pub async fn set_user(
     address: SocketAddr,
     credentials: &Credentials,
@@ -78,11 +77,11 @@ async fn apply_rules(
     connection.ask::<()>(&command).await
 }
 
-/// Lets exactly these log in as users of the group's own from now on, and has the node show `shown` to its master when it
-/// connects anew. Whoever is logged in stays so.
+/// Replaces the passwords of the system users, and sets `shown` as the password with which the server next connects to its
+/// master. Existing connections stay authenticated.
 ///
 /// # Errors
-/// When the node cannot be reached or refuses.
+/// If the server is unreachable or refuses.
 pub async fn set_own_users(
     address: SocketAddr,
     credentials: &Credentials,
@@ -102,10 +101,10 @@ pub async fn set_own_users(
     connection.ask::<()>(&command).await
 }
 
-/// Removes a user, and ends its connections.
+/// Deletes a user, which closes its connections.
 ///
 /// # Errors
-/// When the node cannot be reached or refuses.
+/// If the server is unreachable or refuses.
 pub async fn delete_user(
     address: SocketAddr,
     credentials: &Credentials,

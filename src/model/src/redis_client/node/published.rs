@@ -1,6 +1,7 @@
 //! Keeps a server's [published settings](pipeline_mover_api::published) equal to its configuration.
 //!
-//! They describe the process, so they are never in the ACL file: a restarted server has none until it is polled.
+//! These settings are encoded in the names of disabled ACL users, so that a standby can read them without `CONFIG GET`.
+//! They describe the running process, so they are never in the ACL file: a restarted server has none until it is polled.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -37,7 +38,7 @@ pub(super) async fn refresh(connection: &Connection, lines: &[String]) -> Result
         Ok(())
     };
     match update.await {
-        // The next poll repeats it. A server that refuses has still answered.
+        // The next poll retries. A refusal must not fail the report, because the server did respond.
         Err(Error::Answered { .. }) => Ok(()),
         other => other,
     }

@@ -30,7 +30,7 @@ pub(super) async fn complete(
         (Err(error), _) if is_refused_with(&error, "LOADING") => None,
         (Err(error), _) => return Err(error),
     };
-    // INFO calls a starting replica master, until shortly after it has loaded its data.
+    // `INFO` reports a starting replica as master until shortly after it has loaded its data.
     if report.role == Role::Master && !myself(report).is_some_and(|it| it.is_master) {
         report.loading = true;
         report.role = Role::Replica {

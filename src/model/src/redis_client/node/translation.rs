@@ -1,4 +1,4 @@
-//! Removes what the translation from Redis leaves in the data of a Valkey standby.
+//! Removes the function library that the translation from Redis installs in a Valkey standby.
 
 use pipeline_mover_api::link::TRANSLATION_LIBRARY;
 use redis::cmd;

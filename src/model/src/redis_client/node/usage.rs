@@ -40,7 +40,7 @@ pub struct Usage {
     pub full_syncs: u64,
     /// Replicated commands that failed on this server.
     pub replication_errors: u64,
-    /// Commands and logins that this process has refused for a missing or wrong password, without the replicas' greetings.
+    /// Commands and logins that this process has refused for a missing or wrong password, excluding the replicas' handshakes.
     pub refused_logins: u64,
     /// Whether a client has used keys or channels on this process, as far as `INFO` shows that.
     pub has_served: bool,
@@ -105,7 +105,8 @@ fn errors(info: &Info, code: &str) -> u64 {
     count.and_then(|it| it.parse().ok()).unwrap_or(0)
 }
 
-/// A replica sends `PING` before it logs in, and then a `PSYNC` that is either counted as a sync or refused.
+/// Discounts one `NOAUTH` per replica handshake. A replica sends `PING` before it logs in, and then a `PSYNC` that is
+/// either counted as a sync or refused.
 fn refused_logins(info: &Info) -> u64 {
     let errors = |code: &str| errors(info, code);
     let greetings =
