@@ -1,12 +1,12 @@
 //! The `archive` subcommand: follows a replica and appends its replication stream to the store.
 //!
-//! The receiver and the writer are joined by a short queue. When the store cannot keep up, the receiver disconnects, so that
-//! the replica buffers nothing for it, and later continues from the replica's backlog.
+//! A short queue connects the receiver to the writer. When the store cannot keep up, the receiver disconnects, so that the
+//! replica buffers nothing for it, and later resumes from the replica's backlog.
 //!
-//! When a Pipeline or its namespace is deleted, the archiver receives SIGTERM together with the servers, and the master accepts
-//! writes for some seconds more. So after SIGTERM the archiver continues until the servers are gone, another archiver has taken
-//! over, or a replica has stayed healthy for [`LINGER`]. That includes an archiver that has not followed a server yet, as just
-//! after a restore.
+//! When a Pipeline or its namespace is deleted, the archiver receives SIGTERM together with the servers, and the master
+//! accepts writes for a few more seconds. After SIGTERM the archiver therefore continues until the servers are gone,
+//! another archiver has taken over, or a replica has stayed healthy for [`LINGER`]. This also applies to an archiver that
+//! has not followed a server yet, as just after a restore.
 
 mod choice;
 mod cutter;
@@ -41,7 +41,7 @@ const PAUSE_MIN: Duration = Duration::from_millis(100);
 const PAUSE_MAX: Duration = Duration::from_secs(5);
 /// How often the list of backups is read while the archive waits for one.
 const REFRESH: Duration = Duration::from_secs(1);
-/// Otherwise it is read once in this many periods.
+/// While the archive needs no backup, the list is read once in this many [`REFRESH`] periods.
 const REFRESH_PERIODS_IDLE: u32 = 30;
 /// How much later than the archiver the servers may receive SIGTERM.
 const LINGER: Duration = Duration::from_secs(10);
@@ -92,7 +92,8 @@ impl Archiver<'_> {
         let mut sources = Sources::new(self);
         let mut was_stopping = false;
         while let Some((destination, manifests)) = Box::pin(self.prepare(&mut sources)).await {
-            // A stopping archiver yields to its replacement. A seal comes from a restore, which archives nothing.
+            // A stopping archiver yields to its replacement. If the new segment is a seal, a restore wrote it, and a
+            // restore archives nothing.
             if was_stopping && !self.state.lock().is_sealed() {
                 return;
             }
@@ -134,7 +135,7 @@ impl Archiver<'_> {
             .await;
     }
 
-    /// Ends the archiver of a group that keeps running, and returns when its queue has had time to drain.
+    /// After SIGTERM, stops the archiver of a group that keeps running, and returns when its queue has had time to drain.
     async fn deadline(&self) {
         self.stop.cancelled().await;
         if self.config.master.is_some() {
@@ -221,8 +222,8 @@ impl Archiver<'_> {
         }
     }
 
-    /// Whether a segment has appeared while the archiver had nothing to store. Finding that out only with its first segment
-    /// would cost the connection to a restored group.
+    /// Whether another writer has added a segment while the archiver had nothing to store. Discovering that only when it
+    /// stores its first segment would cost the archiver its connection to a restored group.
     async fn is_overtaken(&self, store: &Store) -> bool {
         let next = || self.state.lock().next_while_idle();
         let Some(number) = next() else {

@@ -1,4 +1,6 @@
-//! The `backup` subcommand: upload a snapshot, read it back, write its manifest, and only then prune.
+//! The `backup` subcommand: uploads a snapshot, reads it back to verify it, writes its manifest, and only then prunes.
+//!
+//! A backup is listed only once it has a manifest, so a failed run neither adds a backup nor removes one.
 
 mod loss;
 mod prune;
@@ -29,7 +31,8 @@ const PART_BYTES_MIN: usize = 8 << 20;
 const PARTS_PLANNED: u64 = 5000;
 const UPLOADING_BYTES_MAX: usize = 32 << 20;
 const RECENT_MAX: usize = 10;
-/// How often a broken transfer is repeated at once. An agent that stops a fork delays writes briefly, so that the next can end.
+/// How many times a broken transfer is retried at once. An agent that aborts a fork delays writes briefly, so that the next
+/// fork can finish.
 const TRANSFER_RETRIES: u32 = 6;
 
 pub(crate) async fn run(config: &Config, stop: &CancellationToken) -> Result<Completed, Failure> {
@@ -42,7 +45,7 @@ pub(crate) async fn run(config: &Config, stop: &CancellationToken) -> Result<Com
     };
     let destination = unless_stopped(stop, claimant.open_when_abandoned()).await?;
     let store = &destination.store;
-    // Pruning reads them again, and reports a failure.
+    // Ignore a failure here: pruning reads the manifests again, and reports it.
     let known = unless_stopped(stop, Manifests::read(store)).await;
     let known = known.unwrap_or_default();
     let earlier = unless_stopped(stop, last_sample(store, &known)).await?;
@@ -87,7 +90,7 @@ async fn last_sample(
     };
     match store.read_json(&manifest::sample_key(&id)).await {
         Ok(sample) => Ok(sample.map(|it| (sha256, it))),
-        // The Job is retried, whereas a comparison cannot be made up for later.
+        // Fail, because the Job is retried, whereas a skipped comparison cannot be repeated later.
         Err(failure) if failure.cause == Cause::StoreUnavailable => Err(failure),
         Err(failure) => {
             warn!("{}", failure.message);

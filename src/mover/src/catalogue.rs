@@ -1,4 +1,5 @@
-//! The `list` subcommand.
+//! The `list` subcommand: reads a store's backups, recoverable ranges, flushes and holds, for a Pipeline or for all shards
+//! together.
 
 use pipeline_mover_api::catalogue::{Catalogue, Hold};
 use pipeline_mover_api::{self as api, Failure};

@@ -1,4 +1,6 @@
-//! Interprets a replication stream: which command writes which keys of which database.
+//! Decodes a replication stream into writes: which command changes which keys in which database.
+//!
+//! Searches, undos and the plugin's `top` use it. It also recognises the transactions of an earlier undo.
 
 pub(crate) mod archive;
 pub(crate) mod command;
@@ -13,16 +15,18 @@ use self::keys::KeyTable;
 use crate::connection::Connection;
 use crate::key_slot::tag_for;
 
-/// An undo publishes its start here in each of its transactions, by which a later undo recognises them.
-/// It repeats the message before each unit of keys between which data had moved.
+/// The channel on which an undo publishes its start position in each of its transactions, so that a later undo recognises them.
+///
+/// It repeats the message before each unit, which is a set of keys between which data had moved.
 pub(crate) const UNDO_CHANNEL: &str = "__pipeline_undo__";
 
-/// A shard does not replicate messages. There an undo names its start in a key, which it sets and unlinks at once.
+/// The key that replaces [`UNDO_CHANNEL`] in a shard, which does not replicate Pub/Sub messages. The undo encodes its start
+/// position in the key's name, and sets and unlinks it at once.
 pub(crate) fn marker_key(slot: u16, start: &str) -> String {
     format!("{UNDO_CHANNEL}{}{start}", tag_for(slot))
 }
 
-/// The start that a [`marker_key`] names. `None` for any other key.
+/// The start position in a [`marker_key`]. `None` for any other key.
 fn marked_start(key: &[u8]) -> Option<&str> {
     let rest = key.strip_prefix(UNDO_CHANNEL.as_bytes())?;
     let (_, start) = str::from_utf8(rest)
@@ -40,7 +44,7 @@ pub(crate) struct Written {
     pub(crate) word: usize,
 }
 
-/// Follows a stream from a position outside any transaction. Its fields describe the write that it last found.
+/// Decodes a stream from a position outside any transaction. Its fields describe the last write that it found.
 pub(crate) struct Decoder {
     parser: Parser,
     table: KeyTable,
@@ -62,7 +66,7 @@ pub(crate) struct Decoder {
 }
 
 impl Decoder {
-    /// `server` describes the commands.
+    /// Creates a decoder that asks `server` which arguments of each command are keys.
     pub(crate) fn new(server: Connection) -> Self {
         Self {
             parser: Parser::default(),
@@ -84,7 +88,7 @@ impl Decoder {
         (self.offset, self.next_start, self.database) = (offset, offset, database);
     }
 
-    /// Forgets an unfinished command or transaction, before the bytes of another connection.
+    /// Discards an unfinished command or transaction, before input from a new connection.
     pub(crate) fn restart(&mut self) {
         (self.parser, self.in_transaction) = (Parser::default(), false);
     }
@@ -165,7 +169,7 @@ impl Decoder {
         Ok(false)
     }
 
-    /// Key specifications do not say that `MOVE` and `COPY` write to another database.
+    /// Adds the destination database of `MOVE` and `COPY`, which their key specifications omit.
     fn add_other_database(&mut self) {
         let command = &self.parser.command;
         match self.name.as_slice() {

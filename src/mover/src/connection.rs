@@ -1,4 +1,4 @@
-//! A connection for moving keys: binary arguments, pipelining, and replies as large as a key can be.
+//! A connection for copying keys, with binary arguments, pipelining, and replies as large as the largest key.
 
 use std::time::Duration;
 
@@ -36,7 +36,7 @@ impl From<Client> for Connection {
     }
 }
 
-/// How the group's applications log in.
+/// The credentials with which the group's applications log in.
 pub(crate) fn client_access(live: &Live) -> Access {
     Access {
         password_files: live.password_files.clone(),
@@ -66,7 +66,7 @@ impl Connection {
         Ok(master)
     }
 
-    /// The same, whatever the role of the server behind the master's Service.
+    /// Like [`Self::to_master`], but accepts the server behind the master's Service in any role.
     pub(crate) async fn to_service(live: &Live) -> Result<Self> {
         let (access, service) = (client_access(live), &live.master);
         let port = if access.tls.is_some() {

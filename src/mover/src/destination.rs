@@ -1,4 +1,5 @@
-//! Where a Pipeline writes: its prefix, or a fork below it if the prefix holds another group's data.
+//! Decides where a Pipeline writes its backups: in its store's prefix, or in a fork below it if the prefix holds another
+//! group's data.
 
 use std::time::Duration;
 
@@ -20,7 +21,7 @@ pub(crate) struct Claimant<'a> {
     pub(crate) owner: &'a Owner,
     /// Whether it may take the prefix over from a Pipeline of the same name.
     pub(crate) inherits: bool,
-    /// The data that it found on its volumes, if it restored nothing.
+    /// The replication IDs of the data that it found on its volumes, if it restored nothing.
     pub(crate) kept_data: Option<&'a str>,
     pub(crate) shard: Option<u16>,
 }
@@ -64,8 +65,8 @@ impl<'a> Claimant<'a> {
         })
     }
 
-    /// Like [`Self::open`], but a group that was recreated right after a backup waits for its takeover. A failed Job would
-    /// be repeated only minutes later.
+    /// Like [`Self::open`], but a group that was recreated right after a backup waits until it may take the store over. A
+    /// failed Job would be retried only minutes later.
     pub(crate) async fn open_when_abandoned(self) -> Result<Destination<'a>, Failure> {
         let deadline = Instant::now() + owner::ABANDONED_AFTER.unsigned_abs() + TAKEOVER_POLL;
         loop {
@@ -80,7 +81,8 @@ impl<'a> Claimant<'a> {
         }
     }
 
-    /// The forks of all shards lie side by side, so that they form the store of a sharded Pipeline.
+    /// The store of the fork for `uid`. The forks of all shards share a parent folder, so that together they form the store
+    /// of a sharded Pipeline.
     fn fork_of(&self, uid: &str) -> api::Store {
         let url = self.store.url.trim_end_matches('/');
         let root = self.shard.map_or(url, |index| shard::root(url, index));
@@ -113,7 +115,7 @@ impl Destination<'_> {
         }
     }
 
-    /// A clause about the newest backup in the forks of former owners, which a restore from here leaves out.
+    /// A clause for messages about the newest backup in the forks of former owners, which a restore from here omits.
     pub(crate) async fn omitted_fork(&self) -> Result<Option<String>, Failure> {
         let mut newest = None;
         for uid in owner::predecessors(&self.store).await?.uids {

@@ -1,4 +1,5 @@
-//! The client of a failover drill. It writes numbered keys as a Sentinel client does, and counts what a failover costs it.
+//! The client of a failover drill. It writes numbered keys as a Sentinel client does, and measures the longest outage and
+//! the acknowledged writes that are lost.
 
 use std::time::{Duration, Instant};
 
@@ -20,9 +21,9 @@ const ATTEMPT_MAX: Duration = Duration::from_secs(2);
 /// How long writes may fail at the start and at the end.
 const OUTAGE_MAX: Duration = Duration::from_secs(20);
 const WRITING_MAX: Duration = Duration::from_mins(15);
-/// The writes before the fault.
+/// The number of writes before the fault is injected.
 const WARM_UP: usize = 100;
-/// Removes the keys of a drill whose pod was killed.
+/// The TTL that removes the keys of a drill whose pod was killed.
 const EXPIRY_SECONDS: &str = "3600";
 const BATCH: usize = 500;
 

@@ -38,7 +38,7 @@ pub(crate) async fn connect(service: &Service, group: &Group) -> Result<(Client,
     Ok((client, info))
 }
 
-/// The mover uses TLS exactly when the group's replicas do.
+/// The TLS settings for connections to the group. The mover uses TLS exactly when the group's replicas do.
 pub(crate) fn client_tls(folder: &Path) -> Option<ClientTls> {
     let directives = fs::read_to_string(folder.join("server.conf")).ok()?;
     directives

@@ -1,7 +1,7 @@
-//! The backups that retention spares because a loss followed them, until a user releases them.
+//! Holds: backups that are exempt from retention because data was lost after them, until a user releases them.
 //!
-//! A hold is recorded under `holds/`, because the backup that showed the loss expires. A release is recorded in the backup's
-//! folder, so that the loss is not found again.
+//! A hold is recorded under `holds/`, because the later backup that showed the loss expires. A release is recorded in the
+//! held backup's folder, so that the same loss is not detected again.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -16,7 +16,7 @@ use crate::manifest::{self, Manifests};
 use crate::{shards, store::Store};
 
 const FOLDER: &str = "holds";
-/// The limit for a group that loses keys all the time, such as a queue.
+/// The maximum number of holds, for a group that loses keys all the time, such as a queue.
 pub(crate) const HELD_MAX: usize = 5;
 /// How much later than another shard's backup one from the same schedule may begin.
 const SCHEDULE_SPREAD: SignedDuration = SignedDuration::from_mins(5);
@@ -59,7 +59,7 @@ pub(crate) async fn of_shards(
     Ok(holds)
 }
 
-/// What changes the holds of a store, apart from its own losses.
+/// The changes to a store's holds that do not come from its own losses.
 #[derive(Default)]
 pub(crate) struct Requests<'a> {
     /// The IDs of the backups that a user releases.

@@ -1,4 +1,6 @@
-//! Compares the data that a new Pipeline found on its volumes with the newest state in its store.
+//! Checks whether the data that a new Pipeline found on its volumes is as recent as the newest state in its store.
+//!
+//! If the store has later writes, the Pipeline must back up to a fork, so that its backups do not replace newer ones.
 
 use std::collections::BTreeSet;
 
@@ -10,7 +12,8 @@ use crate::segment::{self, OBJECT_BYTES_MAX, Run, distance};
 use crate::sequence::{self, Sequence};
 use crate::store::Store;
 
-/// The RDB file of an idle group falls behind the archive by heartbeats alone, at one segment a minute.
+/// How many segments are searched for a write. The RDB file of an idle group falls behind the archive by heartbeats alone,
+/// at one segment a minute.
 const IDLE_SEGMENTS_MAX: usize = 200;
 
 /// The replication IDs of the data.
@@ -56,7 +59,7 @@ fn reach(kept: &str, history: &str) -> Option<u64> {
     kept.split_whitespace().filter_map(offset).max()
 }
 
-/// The offset up to which the data has a run.
+/// The offset up to which the data contains a run's writes.
 fn shared(kept: &str, run: &Run) -> Option<u64> {
     let parent = run.parent.as_ref();
     let inherited = parent.and_then(|it| Some(reach(kept, &it.history)?.min(it.offset)));
@@ -65,7 +68,7 @@ fn shared(kept: &str, run: &Run) -> Option<u64> {
 
 /// Reads the archive backwards from segment `last`, until it finds a write or the end of the data.
 async fn has_later_writes(store: &Store, kept: &str, last: u64) -> Result<bool, Failure> {
-    // Where the segment that was read before begins.
+    // The start of the later segment that was read in the previous iteration.
     let mut needed = 0;
     for number in (0..=last).rev().take(IDLE_SEGMENTS_MAX) {
         let key = sequence::key(number);

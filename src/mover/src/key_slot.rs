@@ -38,7 +38,7 @@ pub(crate) fn tag_for(slot: u16) -> String {
     format!("{{{}}}", TAGS[usize::from(slot)].unwrap_or_default())
 }
 
-/// Whether each slot is in the set.
+/// A set of hash slots, with one flag per slot.
 pub(crate) struct SlotSet(Vec<bool>);
 
 impl SlotSet {

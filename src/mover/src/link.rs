@@ -1,7 +1,7 @@
 //! `pipeline-mover link`: relays a source's replication stream to the servers of a standby.
 //!
-//! The link holds no data. It monitors the source's master, and gives each server its own connection to a replica of
-//! the source, which hides the standby from the source's Sentinels. `state`, `guard` and `checks` are pure.
+//! The link holds no data. It monitors the source's master, and gives each server its own connection to a replica of the
+//! source, which hides the standby from the source's Sentinels. The submodules `state`, `guard` and `checks` do no I/O.
 
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -40,7 +40,7 @@ mod upstream;
 
 const RELOAD_INTERVAL: Duration = Duration::from_millis(250);
 const PROBE_INTERVAL: Duration = Duration::from_secs(1);
-/// Shorter, so that the link notices a fence that is lifted only briefly.
+/// The shorter interval for a fenced source, so that the link notices a fence that is lifted only briefly.
 const PROBE_INTERVAL_FENCED: Duration = Duration::from_millis(100);
 /// Bounds the load that status requests can put on the source.
 const PROBE_INTERVAL_MIN: Duration = Duration::from_millis(20);
@@ -89,9 +89,9 @@ pub(crate) async fn run(path: PathBuf) -> anyhow::Result<()> {
     }
 }
 
-/// Sets or lifts the fence on the source that the configuration file at `path` names.
+/// Sets or lifts the write fence on the source in the configuration file at `path`.
 ///
-/// With `partial`, the address of a server that responds, it fences as many servers as it can.
+/// If `partial` gives the address of a server that responds, it fences as many servers as it can.
 pub(crate) async fn fence(
     path: &Path,
     lifts: bool,
@@ -141,7 +141,7 @@ impl Link {
             let outcome = Box::pin(monitor.probe(&source, shard.as_ref())).await;
             pause = match outcome.probe.as_ref().map_err(|problem| problem.cause) {
                 Ok(_) => PROBE_INTERVAL_MIN,
-                // A failover of the source looks like this, and should not keep the standby waiting.
+                // A failover of the source causes this error too, and should not keep the standby waiting.
                 Err(Cause::SourceUnreachable) => (pause * 2).min(Duration::from_secs(2)),
                 Err(_) => (pause * 2).min(Duration::from_secs(15)),
             };

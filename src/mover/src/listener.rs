@@ -1,4 +1,5 @@
-//! Accepts servers as their master: TLS, `AUTH` and `REPLCONF`, up to their `PSYNC`.
+//! The master's side of the replication handshake, for servers that connect to the mover: TLS, `AUTH` and `REPLCONF`, up to
+//! `PSYNC`.
 
 use std::io;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};

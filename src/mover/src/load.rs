@@ -20,7 +20,7 @@ use crate::client::Info;
 use crate::connection::Connection;
 use crate::session::Session;
 
-/// The name of the mover's own connections, which it leaves out.
+/// The name of the mover's own connections, which the report omits.
 const CLIENT_NAME: &str = "pipeline-top";
 /// The servers' default `slowlog-max-len`.
 const SLOW_ENTRIES: &str = "128";
@@ -79,7 +79,7 @@ async fn follow(watch: &Watch, session: &mut Session) -> Result<Infallible> {
     }
 }
 
-/// A lost node sends no reset. The error leads to a new connection, which reaches the new master.
+/// Applies a timeout, because a lost node sends no TCP reset. The error leads to a new connection, which reaches the new master.
 async fn answered<T>(request: impl Future<Output = Result<T>>) -> Result<T> {
     let answer = timeout(ANSWER_MAX, Box::pin(request)).await;
     answer.context("the server does not answer")?
@@ -101,7 +101,7 @@ fn field<'a>(list: &'a str, separator: char, name: &str) -> &'a str {
     pairs.find(|(key, _)| *key == name).unwrap_or_default().1
 }
 
-/// After `CONFIG RESETSTAT`, counters that fell count as zero for one interval.
+/// The load between two `INFO` replies. After `CONFIG RESETSTAT`, counters that fell count as zero for one interval.
 fn difference(before: &Info, after: &Info) -> Load {
     let rise = |read: &dyn Fn(&Info) -> Option<u64>| {
         let [before, after] = [before, after].map(|info| read(info).unwrap_or(0));
@@ -160,7 +160,8 @@ fn clients(list: &str) -> Vec<Connections> {
     .collect()
 }
 
-/// Of each entry's arguments, only a key is passed on. `first_keys` caches where each command has its first one.
+/// Reads the slow log, and keeps only the first key of each entry's arguments. `first_keys` caches that key's position for
+/// each command.
 async fn slow_log(
     master: &mut Connection,
     first_keys: &mut HashMap<String, Option<usize>>,

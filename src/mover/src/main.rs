@@ -222,7 +222,7 @@ async fn serve(folder: &Path, stop: &CancellationToken) -> Result<ExitCode> {
     let accepted = stop.run_until_cancelled(Session::accept(folder)).await;
     let (mut session, request) = accepted.context("the pod was stopped")??;
     let abandoned = session.abandoned();
-    // A drill notices either by itself, and then deletes its keys.
+    // A drill checks for a disconnect or SIGTERM itself, so that it can delete its keys.
     let is_interruptible = !matches!(request, Ok(Request::Drill(_)));
     let work = Box::pin(async {
         match request? {

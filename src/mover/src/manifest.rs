@@ -1,4 +1,7 @@
-//! The backups under `base/`. A backup exists once its manifest does.
+//! Reads, creates and deletes the backups under `base/`.
+//!
+//! A backup exists only while its manifest does. The manifest is written last and deleted first, so no listed backup lacks
+//! its data.
 
 use std::collections::BTreeMap;
 
@@ -31,7 +34,7 @@ pub(crate) struct Manifest {
     pub(crate) comparison: Option<Comparison>,
 }
 
-/// What a backup lacks of the preceding one.
+/// How many keys of the preceding backup a backup lacks.
 #[derive(Clone, Debug, Deserialize, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Comparison {
@@ -65,7 +68,7 @@ pub(crate) fn new_id(time: Timestamp) -> String {
     format!("{}-{:04x}", time.strftime(ID_TIME), rand::random::<u16>())
 }
 
-/// The second in which a backup began. `None` if the mover did not choose this name.
+/// The start time in a backup's ID, to the second. `None` if the mover did not generate this ID.
 pub(crate) fn time_of(id: &str) -> Option<Timestamp> {
     let (time, suffix) = id.rsplit_once('-')?;
     u16::from_str_radix(suffix, 16).ok()?;

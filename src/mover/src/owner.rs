@@ -1,4 +1,7 @@
-//! Keeps two Pipelines from writing to, and pruning, the same prefix, and passes a prefix on to a recreated Pipeline.
+//! Records which Pipeline owns a store's prefix, so that two Pipelines never write to and prune the same one.
+//!
+//! A recreated Pipeline with the same namespace and name, the heir, may take the prefix over once the former owner has
+//! stopped writing. Former owners, and heirs that started with outdated volumes, must write to a fork instead.
 
 use std::collections::BTreeSet;
 
@@ -13,7 +16,8 @@ use crate::sequence::Sequence;
 use crate::store::{Store, damaged};
 
 pub(crate) const KEY: &str = "owner.json";
-/// A running archiver stores a segment about once a minute, even for an idle group.
+/// A prefix without a write for this long counts as abandoned. A running archiver stores a segment about once a minute,
+/// even for an idle group.
 pub(crate) const ABANDONED_AFTER: SignedDuration = SignedDuration::from_secs(90);
 const PREDECESSORS_MAX: usize = 100;
 
@@ -109,7 +113,7 @@ pub(crate) async fn predecessors(store: &Store) -> Result<Predecessors, Failure>
     Ok(found.unwrap_or_default())
 }
 
-/// Why a Pipeline has to write to a fork, if it has to.
+/// Why a Pipeline must write to a fork, or `None` if it need not.
 pub(crate) async fn exclusion(store: &Store, own: &Owner) -> Result<Option<Failure>, Failure> {
     let record = store.read_json::<Record>(KEY).await?;
     let record = record.filter(|record| record.predecessors.contains(&own.uid));

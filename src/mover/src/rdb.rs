@@ -1,4 +1,4 @@
-//! The header and trailer of an RDB file.
+//! Validates the header, trailer and checksum of an RDB file as it streams by, without parsing its content.
 
 use crc_fast::{CrcAlgorithm, Digest};
 use pipeline_mover_api::RdbFormat;
@@ -16,7 +16,7 @@ pub(crate) fn format(header: &[u8]) -> Option<&str> {
     RdbFormat::of_header(text).map(|_| text)
 }
 
-/// Formats before version 5 end with the end-of-file opcode.
+/// Whether a format has a checksum. Formats before version 5 end with the end-of-file opcode.
 pub(crate) fn has_checksum(format: &str) -> bool {
     !("REDIS0001".."REDIS0005").contains(&format)
 }
@@ -85,8 +85,9 @@ impl EndFinder {
                 && is_filler(rest)
                 && (is_zero(stored) || stored == self.digest.finalize().to_le_bytes())
             {
-                // A CRC that begins with the opcode's byte also fits one position later, with a zero after it. Only parsing
-                // could tell the two apart, so the later one is taken: a server ignores an extra byte, but not a missing one.
+                // A CRC that begins with the opcode's byte also matches one position later, with a zero after it. Only
+                // parsing could distinguish the two, so take the later one: a server ignores an extra byte, but not a
+                // missing one.
                 found = Some(self.digested + (index + 1 + checksum_bytes) as u64);
             } else if found.is_some() {
                 break;

@@ -1,6 +1,6 @@
 //! The `restore` subcommand: acts as the master of a new Pipeline's servers, and sends each a snapshot and the stream after it.
 //!
-//! The servers are replicas meanwhile, so they expire no keys and replayed commands have their original effect.
+//! The servers are replicas during the restore, so they expire no keys and replayed commands have their original effect.
 
 mod databases;
 mod dump;
@@ -27,13 +27,14 @@ use crate::sequence::{self, Sequence};
 use crate::store::Store;
 use crate::{group, listener, owner, status};
 
-/// Further servers wait, which bounds memory.
+/// The number of servers that are fed at once. Others wait, which bounds memory use.
 const CONCURRENT_FEEDS: usize = 3;
 
 struct Restore {
     config: Config,
     is_shard: bool,
-    /// New for each process, so that a server with part of an earlier attempt starts again.
+    /// The replication ID that the mover presents. It is new for each process, so a server with part of an earlier attempt
+    /// starts again.
     history: String,
     /// Chosen once, so that all servers receive the same bytes.
     plan: OnceLock<Plan>,
@@ -178,8 +179,8 @@ async fn find_in(config: &Config) -> Result<Found, Failure> {
     shard::whole(config, found).await.map(Found::from)
 }
 
-/// Takes the number of the next segment, so that no archiver can append writes of the former servers after the restore
-/// has been planned.
+/// Writes a seal as the next segment, so that no archiver can append writes of the former servers after the restore has
+/// been planned.
 async fn fence(store: &Store, heir: &Owner) -> Result<(), Failure> {
     let sequence = Sequence::open(store).await?;
     sequence.check_tail()?;

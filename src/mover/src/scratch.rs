@@ -1,4 +1,6 @@
-//! A private server in the mover's own container. It describes commands, and can hold an earlier state of the data.
+//! A scratch server: a private Redis or Valkey process in the mover's own container.
+//!
+//! Searches and undos ask it which arguments of a command are keys. Undos and rollbacks also restore an earlier state into it.
 
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
@@ -26,11 +28,11 @@ const SOCKET: &str = "server";
 const PASSWORD: &str = "password";
 const DIRECTIVES: &str = "port 0\nsave \"\"\nloglevel warning\nrepl-diskless-load on-empty-db\n";
 
-/// The processes end when this is dropped.
+/// The scratch server and its restore process, which are killed when this is dropped.
 pub(crate) struct Scratch {
     folder: PathBuf,
     server: Child,
-    /// The server stays its replica, and so neither expires nor accepts anything by itself.
+    /// The `restore` process. The server stays its replica, so it neither expires keys nor accepts writes.
     restorer: Option<Child>,
 }
 

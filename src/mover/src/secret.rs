@@ -1,4 +1,4 @@
-//! Reads credentials from mounted files.
+//! Reads passwords from mounted Secret files.
 
 use std::fs;
 use std::path::PathBuf;

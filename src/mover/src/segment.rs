@@ -1,4 +1,6 @@
-//! The format of a segment: a piece of the replication stream, and a header that places it in the archive.
+//! The stored format of a segment: a piece of the replication stream, with a header that places it in the archive.
+//!
+//! The data is compressed with LZ4, and a SHA-256 checksum covers the whole object, so a reader detects any damage.
 
 use bytes::{BufMut as _, Bytes};
 use jiff::Timestamp;
@@ -14,19 +16,19 @@ pub(crate) const DATA_BYTES_MAX: usize = 4 << 20;
 /// The limit for a stored segment.
 pub(crate) const OBJECT_BYTES_MAX: u64 = 5 << 20;
 
-/// Everything before `offset` had arrived at `time`. The offset lies between commands and outside transactions.
+/// An arrival time: everything before `offset` had arrived at `time`. The offset lies between commands and outside transactions.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub(crate) struct Mark {
     pub(crate) time: Timestamp,
     pub(crate) offset: u64,
 }
 
-/// Consecutive segments that hold an unbroken piece of one replication history.
+/// Consecutive segments that hold an unbroken piece of the stream of one replication ID.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Run {
     pub(crate) history: String,
-    /// The history before a failover, and the offset up to which the two are identical.
+    /// The replication ID before a failover, and the offset up to which the two streams are identical.
     pub(crate) parent: Option<Position>,
     pub(crate) first_segment: u64,
     pub(crate) last_segment: u64,
@@ -84,7 +86,7 @@ impl Header {
         }
     }
 
-    /// The empty segment that seals the archive after this one.
+    /// The header of a seal, the empty segment that follows this one and records the end of the group.
     pub(crate) fn sealed(&self, seal: Seal) -> Self {
         Self {
             run: Run {
@@ -101,7 +103,7 @@ impl Header {
         }
     }
 
-    /// Readers rely on these to bound their memory and to terminate.
+    /// Checks the invariants that readers rely on to bound their memory and to terminate.
     fn is_consistent(&self) -> bool {
         self.end
             .checked_sub(self.start)

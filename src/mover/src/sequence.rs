@@ -1,4 +1,4 @@
-//! The numbered segments under `stream/`.
+//! Finds, reads and deletes the numbered segments under `stream/`.
 //!
 //! A week has 600,000 of them, so nothing here lists or reads them all. Each header summarises its run and points to the
 //! previous flush, and a binary search finds a time or an offset.
@@ -13,7 +13,7 @@ use crate::store::{Store, damaged};
 use crate::timeline::Timeline;
 
 const FOLDER: &str = "stream";
-/// The number of segments in a folder: one page of an S3 listing.
+/// The number of segments in a block, which is one folder and fits one page of an S3 listing.
 const BLOCK: u64 = 1000;
 
 pub(crate) fn key(number: u64) -> String {
@@ -28,7 +28,7 @@ fn name(number: u64) -> String {
     format!("{number:012}")
 }
 
-/// The segments that existed when it was opened.
+/// The segments that existed in a store when this was opened.
 pub(crate) struct Sequence<'a> {
     store: &'a Store,
     blocks: Vec<u64>,
@@ -88,7 +88,7 @@ impl<'a> Sequence<'a> {
         Ok(None)
     }
 
-    /// `None` for a missing or damaged segment, which must not hide the rest of the archive.
+    /// Reads a segment's header. Returns `None` for a missing or damaged segment, which must not hide the rest of the archive.
     async fn header(&self, number: u64) -> Result<Option<Header>, Failure> {
         let key = key(number);
         let object = self.store.read(&key, OBJECT_BYTES_MAX).await;
@@ -216,8 +216,8 @@ impl<'a> Sequence<'a> {
         Ok(sizes)
     }
 
-    /// Deletes what precedes all `needed` segments, and the blocks that have none of them. Only whole blocks go from the middle
-    /// of the archive, because readers see those gaps in the list of folders.
+    /// Deletes the segments before the first `needed` one, and later blocks that have no needed segment. Only whole blocks
+    /// are deleted from the middle of the archive, because readers detect those gaps from the list of folders.
     pub(crate) async fn keep_only(&self, needed: &[RangeInclusive<u64>]) -> Result<(), Failure> {
         let Some(first) = needed.iter().map(|it| *it.start()).min() else {
             return Ok(());

@@ -20,7 +20,7 @@ const SOCKET: &str = "session";
 const CONNECT_MAX: Duration = Duration::from_mins(5);
 /// How long a plan waits for its confirmation, while the scratch server holds its memory.
 const CONFIRM_MAX: Duration = Duration::from_hours(2);
-/// The container's end kills `connect`, which must first pass on the last event.
+/// How long `serve` waits after its last event. Its exit kills `connect`, which must first forward that event.
 const LINGER: Duration = Duration::from_secs(10);
 const PROGRESS_PERIOD: Duration = Duration::from_secs(1);
 
@@ -75,7 +75,7 @@ impl Session {
         Ok((session, request))
     }
 
-    /// Ends when the plugin disconnects without having sent [`PROCEED`]. Confirmed work continues without the plugin.
+    /// Completes when the plugin disconnects without having sent [`PROCEED`]. Confirmed work continues without the plugin.
     pub(crate) fn abandoned(&self) -> impl Future<Output = ()> + use<> {
         let (proceed, closed) = (self.proceed.clone(), self.closed.clone());
         async move {

@@ -1,4 +1,4 @@
-//! The hash slots of a server in Cluster mode, written as `0-5460,6000`, and whether it is migrating some.
+//! Reads the hash slots of a server in Cluster mode, written as `0-5460,6000`, and whether it is migrating any.
 
 use duke_resp::cluster_nodes::{self, Node};
 use duke_resp::slots::{COUNT, parse_range};
@@ -32,7 +32,7 @@ pub(crate) struct View {
 
 impl View {
     pub(crate) async fn read(client: &mut Client) -> Result<Self, Failure> {
-        // The slots come last, so that a migration that ends between the commands shows in one of the replies.
+        // Read the slots last, so that a migration that ends between the commands shows in one of the replies.
         let cluster = Info::parse(&text(client, "INFO").await?);
         let info = client.info().await.map_err(broken)?;
         let nodes = text(client, "NODES").await?;

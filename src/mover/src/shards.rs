@@ -28,7 +28,7 @@ pub(crate) struct Part {
 }
 
 impl Part {
-    /// A backup is restorable whatever state the archive is in, so the archive is read only `with_archive`.
+    /// Reads one shard's folder. The archive is read only `with_archive`, because a backup is restorable whatever state that is in.
     pub(crate) async fn read(config: &api::Store, with_archive: bool) -> Result<Self, Failure> {
         let store = Store::open(config)?;
         let manifests = Manifests::read(&store).await?;

@@ -1,4 +1,7 @@
-//! Objects below one prefix of a bucket or folder. Keys are relative to that prefix.
+//! Access to a backup store: the objects below one prefix of a bucket or folder.
+//!
+//! Keys are relative to that prefix and cannot leave it. JSON objects carry a layout version, so a newer layout is refused
+//! instead of misread.
 
 mod error;
 mod open;
@@ -30,7 +33,7 @@ pub(crate) const VERSION: u32 = 1;
 const JSON_BYTES_MAX: u64 = 64 * 1024;
 /// How long the first attempt to create an empty object may take.
 const FIRST_ATTEMPT: Duration = Duration::from_secs(5);
-/// Each multiple of this size adds a second.
+/// Each multiple of this size adds a second to [`FIRST_ATTEMPT`].
 const SLOW_BYTES_PER_SECOND: u64 = 128 * 1024;
 
 #[derive(Clone)]
@@ -61,7 +64,7 @@ impl Store {
         }
     }
 
-    /// Rejects `..`, so that no key leaves the prefix.
+    /// The full path of a key. Rejects `..`, so that no key leaves the prefix.
     fn path(&self, key: &str) -> Result<Path, Failure> {
         Path::parse(format!("{}/{key}", self.prefix))
             .map_err(|error| Failure::new(Cause::InvalidConfiguration, error))
@@ -111,7 +114,7 @@ impl Store {
     /// Creates an object and never overwrites one. Returns whether the object now has this content, so that repeating a
     /// request whose response was lost succeeds.
     pub(crate) async fn create(&self, key: &str, bytes: Bytes) -> Result<bool, Failure> {
-        // `object_store` never repeats a conditional write, and gives a small one as much time as a large one.
+        // `object_store` never retries a conditional write, and gives a small one the same timeout as a large one.
         let limit = FIRST_ATTEMPT + Duration::from_secs(bytes.len() as u64 / SLOW_BYTES_PER_SECOND);
         match timeout(limit, self.try_create(key, bytes.clone())).await {
             Ok(Ok(created)) => Ok(created),

@@ -1,4 +1,5 @@
-//! Adds up the keys of a snapshot or a backup for the plugin's `memory`. The file is read once, as a stream.
+//! Totals the keys of a snapshot or a backup by pattern, type and database, for `kubectl pipeline memory`. The file is read
+//! once, as a stream.
 
 mod size;
 
@@ -25,12 +26,12 @@ use crate::{group, rdb, walker};
 
 const PATTERNS_MAX: usize = 2000;
 const LARGEST_MAX: usize = 50;
-/// How far apart the backups of two shards can be that belong together.
+/// The longest time between two shards' backups that still count as one set.
 const NEAR: SignedDuration = SignedDuration::from_hours(1);
 
 pub(crate) async fn run(survey: &Survey, session: &mut Session) -> Result<Event> {
     let mut found = Surveyed::default();
-    // A wrong backup is noticed before a server forks.
+    // Read the backup first, so that a wrong choice fails before a server forks.
     if let Some(choice) = &survey.since {
         found.before = Some(Box::pin(read_backup(survey, choice, session)).await?);
     }
@@ -67,7 +68,7 @@ async fn read_snapshot(survey: &Survey, session: &mut Session) -> Result<Content
     });
     let source = Box::pin(source).await;
     let (client, info) = source.map_err(|failure| anyhow!("{}; {REMEDY}", failure.message))?;
-    // A second attempt would only bring the server to its limit again.
+    // Do not retry: a second attempt would only bring the server to its memory limit again.
     let broken = |failure: Failure| {
         let cause = "The agent stops a snapshot that nears the pod's memory limit";
         anyhow!("{}. {cause}; {REMEDY}", failure.message)
@@ -103,7 +104,7 @@ async fn read_backup(survey: &Survey, choice: &Choice, session: &mut Session) ->
     })
 }
 
-/// `backups` are ordered oldest first.
+/// The backup that `choice` selects. `backups` are ordered oldest first.
 fn choose<'a>(backups: &'a [Backup], choice: &Choice) -> Result<&'a Backup> {
     let (found, missing) = match choice {
         Choice::Id(id) => (backups.iter().find(|it| it.id == *id), format!(" {id}")),

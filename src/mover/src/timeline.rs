@@ -1,4 +1,7 @@
 //! Decides what is recoverable from a list of runs and backups, and where archiving can resume. No I/O.
+//!
+//! A run is an unbroken piece of the stream of one replication ID. A time is recoverable if replay from some backup reaches
+//! it through runs that continue each other, as they do across a failover.
 
 use std::iter;
 
@@ -62,7 +65,7 @@ impl Run {
 }
 
 impl Timeline {
-    /// Adds a run, or replaces the last one with its longer self.
+    /// Adds a run, or extends the last one if it is the same run.
     pub(crate) fn record(&mut self, mut run: Run) {
         if let Some(known) = self
             .runs
@@ -73,8 +76,8 @@ impl Timeline {
         self.runs.push(run);
     }
 
-    /// The offset from which a server with this lineage continues the archive. After a failover that lost writes, it lies
-    /// before the archive's end.
+    /// The offset from which a server with these replication IDs continues the archive. After a failover that lost writes,
+    /// it lies before the archive's end.
     pub(crate) fn resume_offset(&self, history: &str, parent: Option<&Position>) -> Option<u64> {
         self.runs
             .iter()
@@ -118,7 +121,7 @@ impl Timeline {
         }
     }
 
-    /// The first run after the last gap, if no backup leads to the stream that is now being archived.
+    /// The first run after the last gap, if no backup can be replayed to the stream that is now being archived.
     pub(crate) fn without_backup(&self, backups: &[Backup]) -> Option<&Run> {
         let last = self.runs.len().checked_sub(1)?;
         // A new backup can be ahead of the stored stream.

@@ -1,11 +1,12 @@
-//! Decides whether a server gets its data translated by `pipeline-mover-translate`.
+//! Decides whether the data for a server must be translated by `pipeline-mover-translate`.
 //!
-//! That is only the case where it could not load the data otherwise.
+//! It is translated only if the server could not load it otherwise.
 
 use pipeline_mover_api::RdbFormat;
 use pipeline_mover_translate::Valkey;
 
-/// `version` is the server's `REPLCONF version`, which only Valkey sends.
+/// The Valkey release to translate for, or `None` if no translation is needed. `version` is the server's
+/// `REPLCONF version`, which only Valkey sends.
 pub(crate) fn target(version: Option<&str>, written: Option<RdbFormat>) -> Option<Valkey> {
     let version = version?;
     let is_needed = RdbFormat::of_release(true, version)?.reads_translated(written?);
@@ -18,8 +19,8 @@ pub(crate) fn target(version: Option<&str>, written: Option<RdbFormat>) -> Optio
     })
 }
 
-/// Ends the transfer of a snapshot whose length is not known in advance. A server recognises it only if nothing follows
-/// until it has acknowledged the snapshot.
+/// A random mark that ends the transfer of a snapshot whose length is not known in advance. A server recognises it only if
+/// nothing follows until it has acknowledged the snapshot.
 pub(crate) fn end_mark() -> String {
     let (first, second): (u128, u32) = rand::random();
     format!("{first:032x}{second:08x}")

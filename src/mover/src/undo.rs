@@ -1,10 +1,11 @@
-//! Returns the keys that a period wrote to their state before it, in the running group, for `kubectl pipeline undo`.
+//! Reverts the keys that were written during a period to their earlier state, in the running group, for `kubectl pipeline undo`.
 //!
-//! A scratch server holds the earlier state, and the replication stream shows which keys were written when. No later write
-//! is lost, because each batch runs in this order:
+//! A scratch server holds the earlier state, and the replication stream shows which keys were written when. No later write is
+//! lost, because each batch runs in this order:
 //!
 //! 1. `WATCH` its keys, and read the master's offset.
-//! 2. Follow the stream to that offset, and drop the keys that it wrote, each with its unit.
+//! 2. Follow the stream to that offset, and skip the keys that it wrote. Keys between which data has moved form a unit, and
+//!    are skipped together.
 //! 3. Write the rest in a transaction, which the master discards if a key was written since step 1.
 //!
 //! A shard takes these steps once for each hash slot of a batch.
@@ -37,7 +38,7 @@ use crate::scratch::Scratch;
 use crate::session::Session;
 use crate::store::Store;
 
-/// `selected` lists the databases to repair, and is empty for all.
+/// Plans an undo, waits for its confirmation and applies it. `selected` lists the databases to repair, and is empty for all.
 pub(crate) async fn run(
     undo: &Undo,
     selected: &[u32],
@@ -194,7 +195,7 @@ impl Repair<'_> {
 
     async fn write(&mut self, batch: &[Item], session: &mut Session) -> Result<()> {
         let mut values = self.copier.read(batch).await?;
-        // Each discarded transaction leads to at least one key being dropped.
+        // The loop is bounded, because each discarded transaction causes at least one key to be skipped.
         for _ in 0..=2 * BATCH_KEYS {
             if values.is_empty() {
                 return Ok(());

@@ -1,4 +1,4 @@
-//! Walks through an RDB file on a thread of its own, while the next chunk arrives.
+//! Parses an RDB file on its own thread, while the next chunk arrives.
 
 use std::io::{self, BufReader, Read};
 

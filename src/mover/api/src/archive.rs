@@ -1,4 +1,6 @@
-//! `pipeline-mover archive` stores a replica's replication stream until it is stopped. It retries every failure.
+//! The configuration and status of `pipeline-mover archive`, which stores a replica's replication stream.
+//!
+//! The archiver runs until it is stopped, and retries after every failure.
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -29,8 +31,8 @@ pub struct Config {
     /// Where to serve the status.
     #[serde(default)]
     pub listen: Listen,
-    /// The Service of the master. With it, the archiver follows the master while no replica continues the archive, and
-    /// outlasts servers that stop at the same time as it does.
+    /// The Service of the master. If it is set, the archiver follows the master while no replica can continue the archive,
+    /// and keeps running until servers that stop at the same time have ended.
     pub master: Option<Service>,
     /// Take the store over from a former Pipeline of the same namespace and name that no longer writes there.
     #[serde(default)]
@@ -43,7 +45,7 @@ pub struct Config {
     pub shard_index: Option<u16>,
 }
 
-/// The answer at [`crate::STATUS_PATH`]. Lists hold the newest entries, oldest first.
+/// The response at [`crate::STATUS_PATH`]. Lists hold the newest entries, oldest first.
 #[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct Status {
@@ -57,8 +59,8 @@ pub struct Status {
     pub lag_millis: u64,
     /// The compressed bytes that this process has stored.
     pub stored_bytes: u64,
-    /// Set while no backup leads to the end of the stream: at first, and after a gap. The operator should then start a
-    /// backup. The value stays the same for one gap.
+    /// Set while the end of the stream cannot be reached from any backup, which is the case for a new archive and after a
+    /// gap. The operator should then start a backup. The value stays the same for one gap.
     pub needs_backup_since: Option<Timestamp>,
     /// The recoverable times. The time between two ranges is a gap.
     pub ranges: Vec<Range>,

@@ -1,4 +1,4 @@
-//! `pipeline-mover backup` takes one backup, verifies it, prunes old ones and exits.
+//! The configuration and report of `pipeline-mover backup`, which takes one backup, verifies it, prunes old ones and exits.
 
 use std::path::PathBuf;
 
@@ -34,8 +34,8 @@ pub struct Config {
     /// Take the store over from a former Pipeline of the same namespace and name that no longer writes there.
     #[serde(default)]
     pub inherits: bool,
-    /// The data that the Pipeline found on its volumes in place of a restore: its replication IDs, separated by spaces.
-    /// `ID:OFFSET` means that the data may end at that offset. If the store has later writes, the mover uses a
+    /// The replication IDs, separated by spaces, of the data that the Pipeline found on its volumes and kept instead of
+    /// restoring. `ID:OFFSET` means that the data may end at that offset. If the store has later writes, the mover uses a
     /// [fork](crate::fork).
     #[serde(skip_serializing_if = "Option::is_none")]
     pub kept_data: Option<String>,

@@ -1,4 +1,4 @@
-//! `pipeline-mover list` prints what a store holds as one line of JSON.
+//! The configuration and report of `pipeline-mover list`, which prints a store's contents as one line of JSON.
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};

@@ -21,7 +21,7 @@ pub struct Report {
     pub slot_map: Vec<String>,
     /// Whether the problem is that no master of the source has exactly the shard's slots.
     pub is_resharded: bool,
-    /// Why the fence of the master does not count yet.
+    /// Why the master's write fence does not count as complete yet.
     pub partial_fence: Option<String>,
 }
 

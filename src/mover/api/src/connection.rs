@@ -1,6 +1,6 @@
-//! How the mover logs in to servers, and how it accepts them.
+//! The settings with which the mover logs in to servers, and with which it authenticates servers that connect to it.
 //!
-//! Secrets are paths of mounted files. The mover reads them for each connection, so rotation needs no restart.
+//! Secrets are given as paths of mounted files. The mover reads them for each connection, so rotation needs no restart.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;

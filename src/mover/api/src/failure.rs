@@ -38,7 +38,7 @@ pub enum Cause {
     UnsupportedFormat,
     /// A server repeatedly failed to load the data.
     LoadFailed,
-    /// The pod was told to stop.
+    /// The pod was stopped before it finished.
     Interrupted,
     /// A cause that a later version introduced.
     #[serde(other)]

@@ -1,7 +1,7 @@
-//! A fork is the folder for the backups of a Pipeline whose data has diverged from the data in its store.
+//! A fork is a separate folder for the backups of a Pipeline whose data has diverged from the data in its store.
 //!
-//! The archiver reports a fork as its failure, and a backup as its prune failure. [`Cause`] cannot gain a variant, so the
-//! operator recognises both by their text.
+//! It keeps those backups from mixing with or expiring the store's own. The archiver reports a fork as its failure, and a
+//! backup as its prune failure. [`Cause`] cannot gain a variant, so the operator recognises both by their text.
 
 use crate::{Cause, Failure, Owner};
 

@@ -77,7 +77,7 @@ impl RdbFormat {
         })
     }
 
-    /// Whether no release of Valkey, or else of Redis, reads this format.
+    /// Whether no release of the given product (Valkey if `is_valkey`, otherwise Redis) reads this format.
     #[must_use]
     pub fn is_foreign_to(self, is_valkey: bool) -> bool {
         self.is_valkey != is_valkey && self.version > COMMON

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 pub struct Group {
     /// The key `replica` of the users Secret: the password that the mover logs in with, and requires of servers.
     pub password_file: Option<PathBuf>,
-    /// The Pipeline's TLS Secret. The folder may be empty. The mover connects with TLS if `server.conf` there says
+    /// The Pipeline's TLS Secret. The folder may be empty. The mover connects with TLS if `server.conf` there has
     /// `tls-replication yes`.
     pub tls_folder: Option<PathBuf>,
 }

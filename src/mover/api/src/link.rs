@@ -13,7 +13,7 @@ use crate::connection::{Access, Listen};
 pub const FENCE_REPLICAS: u64 = 999;
 /// The function library that the link adds to the data when it translates from Redis to Valkey.
 pub const TRANSLATION_LIBRARY: &str = "pipeline_translation";
-/// How the message of a [`Finding`] about commands that Valkey lacks begins. It does not prevent a promotion.
+/// The prefix of the message of a [`Finding`] about commands that Valkey lacks. That finding does not prevent a promotion.
 pub const MISSING_COMMANDS: &str = "clients of the source have used commands that Valkey lacks";
 
 /// The directives that applications depend on, and that replication does not copy.
@@ -88,7 +88,7 @@ pub struct Target {
     pub modules: Vec<String>,
 }
 
-/// The answer at [`crate::STATUS_PATH`]: what the link knows about the source and the streams that it relays.
+/// The response at [`crate::STATUS_PATH`]: the state of the source and of the streams that the link relays.
 #[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct Status {
@@ -106,14 +106,14 @@ pub struct Status {
     pub syncing: usize,
     /// How far the most advanced server is behind the master.
     pub lag: Option<Lag>,
-    /// Present only if the master refused writes when this status was requested, and has since that position.
-    /// A server that has reached the position holds every acknowledged write.
+    /// The position at which the master stopped accepting writes. Present only if it still refused them when this status
+    /// was requested. A server that has reached the position holds every acknowledged write.
     pub fence: Option<Position>,
     /// The failed checks. Their messages do not change while the cause lasts.
     pub findings: Vec<Finding>,
 }
 
-/// Further fields of the page that has the [`Status`].
+/// Further fields of the response that contains the [`Status`].
 #[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct Settings {

@@ -1,19 +1,19 @@
-//! Groups keys by glob patterns such as `cart:*`, in bounded memory. Pure.
+//! Groups keys by glob patterns such as `cart:*`, in bounded memory. No I/O.
 //!
-//! Words that look like IDs become `*` at once. Other variable words, such as user names, show themselves by yielding many
-//! light patterns. Those are folded: each loses its last word until it joins a heavy one, and at last [`ANY`].
+//! Words that look like IDs become `*` at once. Other variable words, such as user names, produce many patterns of low
+//! weight. Those are folded: each loses its last word until it merges into a heavy pattern, or finally into [`ANY`].
 
 use std::collections::HashMap;
 
 /// The pattern of the keys that have nothing in common.
 pub const ANY: &[u8] = b"*";
-/// The number of patterns at which the light ones are folded.
+/// The number of patterns at which those of low weight are folded.
 const CAPACITY: usize = 1 << 14;
 /// Only this much of a key counts towards its pattern.
 const KEY_BYTES_MAX: usize = 200;
-/// A summary lists patterns with at least this fraction of the total weight.
+/// A summary lists patterns that have more than 1/`LISTED` of the total weight.
 const LISTED: u64 = 500;
-/// A word that takes more values than this is variable, except for values that stand out.
+/// A word that takes more values than this counts as variable, except for values with unusually high weight.
 const FIXED_WORDS_MAX: u64 = 16;
 
 /// What is summed for each pattern.
@@ -84,7 +84,7 @@ impl<T: Weight> Patterns<T> {
         all
     }
 
-    /// Folds all but the `rank` heaviest patterns. At least two go into each new one that stays.
+    /// Folds all but the `rank` heaviest patterns. A new pattern is kept only if at least two were merged into it.
     fn shrink(&mut self, rank: usize) {
         let mut weights: Vec<u64> = self.table.values().map(T::weight).collect();
         let floor = *weights.select_nth_unstable_by(rank, |a, b| b.cmp(a)).1;
@@ -145,7 +145,7 @@ fn without_last(text: &[u8], letters: bool) -> usize {
     last.map_or(0, |index| index + 1)
 }
 
-/// Appends `*`. One stands for several IDs that only separators divide.
+/// Appends `*`. Consecutive IDs with only separators between them share one `*`.
 fn push_wildcard(pattern: &mut Vec<u8>) {
     let start = without_last(pattern, false);
     match pattern[start..].iter().position(|byte| *byte == b'*') {

@@ -1,6 +1,6 @@
-//! `pipeline-mover restore` acts as a master that serves stored data, until it is stopped.
+//! The configuration and status of `pipeline-mover restore`, which acts as a master that serves stored data until it is stopped.
 //!
-//! It writes to the store only for [`Config::heir`].
+//! It writes to the store only if [`Config::heir`] is set.
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -49,7 +49,7 @@ pub enum Target {
     Rdb(String),
 }
 
-/// The answer at [`crate::STATUS_PATH`].
+/// The response at [`crate::STATUS_PATH`].
 #[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct Status {
@@ -66,7 +66,7 @@ pub struct Status {
     /// How many of them have been sent to the slowest connected server.
     pub sent_bytes: u64,
     /// Set once all data has been verified and sent to a server. A server holds the complete data if and only if its
-    /// `master_replid` is this history and its offset is at least this offset.
+    /// `master_replid` is this replication ID and its offset is at least this offset.
     pub end: Option<Position>,
     /// The number of connected servers that have acknowledged `end`.
     pub servers_done: u32,
@@ -83,7 +83,7 @@ pub struct Coverage {
     pub owner: Option<Owner>,
     /// The newest recoverable time.
     pub latest: Option<Timestamp>,
-    /// Which writes a restore of the latest state lacks or may lack, as a clause.
+    /// A clause for messages that describes which writes a restore of the latest state lacks or may lack.
     pub omitted: Option<String>,
     /// The slots of each shard at the target, if [`Shard::slots`] is unset.
     #[serde(skip_serializing_if = "Vec::is_empty")]

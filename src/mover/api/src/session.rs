@@ -206,7 +206,7 @@ pub enum Event {
     Progress(String),
     /// Something to know about the following plan or result.
     Warning(String),
-    /// Why it gave up, and the remedy.
+    /// Why the request failed, and the remedy.
     Failed(String),
     /// The drill's writes are being acknowledged.
     Writing {
@@ -316,7 +316,7 @@ pub enum Action {
     Restore,
     /// It did not exist before the period, or would have expired by now.
     Delete,
-    /// It stays as it is: it was written after the period, or is part of a move that cannot be undone whole.
+    /// It stays as it is, because it was written after the period or is part of a data move that cannot be undone completely.
     Keep,
 }
 

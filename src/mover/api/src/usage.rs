@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Group, Service, Store, patterns::Weight};
 
-/// The names of the data types. Others refer to them by index.
+/// The names of the data types. Other types in this module refer to them by index.
 pub const TYPES: [&str; 8] = [
     "string", "list", "set", "zset", "hash", "stream", "module", "other",
 ];
@@ -26,7 +26,7 @@ pub struct Servers {
     pub group: Group,
 }
 
-/// A request to add up what the data consists of.
+/// A request to total the keys and their sizes by pattern, type and database.
 #[derive(Clone, Debug, Deserialize, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Survey {
@@ -133,7 +133,7 @@ pub struct LargeKey {
     pub expires: bool,
 }
 
-/// A request to report the master's [`Load`] again and again.
+/// A request to report the master's [`Load`] at regular intervals.
 #[derive(Clone, Debug, Deserialize, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Watch {

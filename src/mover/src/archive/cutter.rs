@@ -1,4 +1,7 @@
-//! Cuts a replication stream into segments, noting arrival times and flushes. No I/O and no clock.
+//! Cuts a replication stream into segments, recording arrival times and flushes. No I/O and no clock.
+//!
+//! A segment ends between commands and outside transactions, unless one write fills a whole segment. Its arrival times
+//! (marks) let a restore convert a point in time to an offset.
 
 use bytes::Bytes;
 use jiff::Timestamp;
@@ -8,7 +11,7 @@ use super::choice::Start;
 use crate::scanner::{Kind, Malformed, Scanner};
 use crate::segment::{self, DATA_BYTES_MAX, Header, Mark, Run, distance};
 
-/// The resolution of recovery by time.
+/// The granularity of point-in-time recovery.
 const MARK_NANOSECONDS: i128 = 10_000_000;
 const MARKS_MAX: usize = 4096;
 const FLUSHES_MAX: usize = 64;
@@ -35,7 +38,7 @@ pub(super) struct Cutter {
 }
 
 impl Cutter {
-    /// Continues the run of `tail` if the stream starts exactly at its end, and begins a new run otherwise.
+    /// Continues the run of `tail`, the newest stored segment, if the stream starts exactly at its end. Otherwise begins a new run.
     pub(super) fn new(start: Start, tail: Option<&Header>, number: u64, now: Timestamp) -> Self {
         let Start {
             position: Position { history, offset },

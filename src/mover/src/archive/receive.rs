@@ -1,4 +1,4 @@
-//! Reads one connection's replication stream and decides when a segment is due.
+//! Reads the replication stream from one connection, and queues a segment whenever one is due.
 
 use std::time::Duration;
 
@@ -20,11 +20,11 @@ const ACK_PERIOD: Duration = Duration::from_secs(1);
 const SILENCE_MAX: Duration = Duration::from_secs(15);
 /// How long the replica may have to buffer for the archiver while the queue is full.
 const STALL_MAX: Duration = Duration::from_secs(2);
-/// How often heartbeats alone are stored.
+/// How often a segment is stored if it has only heartbeats.
 const IDLE_PERIOD: Duration = Duration::from_mins(1);
 
-/// Returns once the connection has ended or `leave` has completed, and all complete writes are queued. After `leave`, it
-/// returns the connection.
+/// Receives until the connection ends or `leave` completes, and then queues all complete writes. Returns the connection
+/// only if `leave` completed.
 pub(super) async fn run(
     archiver: &Archiver<'_>,
     mut client: Client,
@@ -102,7 +102,7 @@ impl Receiver<'_> {
                     }
                     // Offset 0 keeps the connection alive without ever confirming a write.
                     client.send(&["REPLCONF", "ACK", "0"]).await.map_err(broken)?;
-                    // An heir takes a store without recent segments for abandoned, whatever the interval.
+                    // A recreated Pipeline considers a store without recent segments abandoned, whatever the configured interval.
                     if self.last_cut.elapsed() >= IDLE_PERIOD && self.is_due() {
                         self.cut().await?;
                     }
@@ -112,7 +112,7 @@ impl Receiver<'_> {
     }
 
     fn is_due(&self) -> bool {
-        // While the store is slow, segments grow instead of multiplying.
+        // While the store is slow, make segments larger instead of queueing more of them.
         let is_queue_empty = self.queue.capacity() == self.queue.max_capacity();
         // A first backup becomes usable only when the stored stream reaches it, even if just by heartbeats.
         is_queue_empty

@@ -1,8 +1,8 @@
 //! Keeps slot migrations out of a shard's archive.
 //!
-//! Replaying part of a migration loses keys, or leaves some in the wrong shard. So the archive ends before one begins, and
-//! continues after it with a gap. The stream marks most migrations. The source of one in Valkey only deletes the keys,
-//! so the master also has to confirm its slots before each segment is stored.
+//! Replaying part of a migration loses keys, or leaves some in the wrong shard. The archive therefore stops before a
+//! migration begins, and resumes after it with a gap. Most migrations are visible in the stream. In Valkey, the source's
+//! stream shows only deletions, so the master must also confirm its slots before each segment is stored.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ use crate::client::Client;
 use crate::group;
 use crate::shard::View;
 
-/// A failed master must not hold up the archive.
+/// The timeout for reading a server's slots, so that a failed master does not hold up the archive.
 const ANSWER_MAX: Duration = Duration::from_secs(1);
 const MIGRATION_POLL: Duration = Duration::from_millis(500);
 
@@ -33,7 +33,8 @@ impl<'a> SlotCheck<'a> {
         }
     }
 
-    /// Whether the segment may contain part of a migration. The last segments of a stopped shard are not in doubt.
+    /// Whether the segment may contain part of a migration. If no server responds, as after a shard has stopped, only the
+    /// stream decides.
     pub(super) async fn has_migration(&mut self, cut: &Cut) -> bool {
         let Some(slots) = &cut.header.run.slots else {
             return false;
@@ -47,7 +48,7 @@ impl<'a> SlotCheck<'a> {
         }
     }
 
-    /// The master's view, or else a replica's.
+    /// The slots and migration state as the master reports them, or else a replica.
     async fn view(&mut self) -> Option<View> {
         let Archiver { config, .. } = self.archiver;
         for service in config.master.iter().chain([&config.replicas]) {

@@ -1,4 +1,6 @@
-//! Finds the group's servers, attaches to the chosen one and watches it. The archiver never requests a snapshot.
+//! Finds the group's servers, replicates from the chosen one, and monitors whether to switch to another.
+//!
+//! The archiver only resumes from a server's backlog and never requests a snapshot.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
@@ -23,14 +25,14 @@ const RETRY_PAUSE: Duration = Duration::from_millis(200);
 /// How long other servers may take to answer once one is known to continue the archive.
 const STRAGGLERS: Duration = Duration::from_millis(300);
 const WATCH_PERIOD: Duration = Duration::from_millis(500);
-/// An address that no server has named for this long may belong to another pod.
+/// An address that no server has reported for this long may belong to another pod.
 const ADDRESS_LIFETIME: Duration = Duration::from_secs(15);
 
 type Question<'a> = BoxFuture<'a, (Route, Result<(Client, Info), Failure>)>;
 
 pub(super) struct Sources<'a> {
     archiver: &'a Archiver<'a>,
-    /// The addresses that servers have named, and when.
+    /// The addresses that servers have reported, and when.
     addresses: BTreeMap<SocketAddr, Instant>,
     /// A second connection to the followed server.
     control: Option<Client>,
@@ -146,7 +148,7 @@ impl<'a> Sources<'a> {
         .is_healthy_replica()
     }
 
-    /// Asks the Services and all known addresses at once.
+    /// Queries the Services and all known addresses concurrently.
     async fn survey(&mut self, view: &View) -> Survey {
         let Archiver { config, .. } = self.archiver;
         let mut questions = FuturesUnordered::new();
@@ -229,7 +231,7 @@ fn ask_again(mut client: Client) -> Question<'static> {
     .boxed()
 }
 
-/// Servers name the port that they replicate on, which is the TLS port exactly when the mover uses TLS.
+/// A [`Service`] for one server. Servers report their replication port, which is the TLS port exactly when the mover uses TLS.
 fn direct(address: SocketAddr) -> Service {
     Service {
         host: match address.ip() {

@@ -1,4 +1,4 @@
-//! What the archiver knows about the store and its connection, and the status derived from that.
+//! The archiver's state of the store and of its connection, and the status derived from that.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -49,7 +49,7 @@ pub(super) struct State {
     last_contact: Timestamp,
     /// When the first write of each queued segment arrived.
     queue: VecDeque<Option<Timestamp>>,
-    /// The same for the segment that is being filled.
+    /// When the first write of the segment that is being filled arrived.
     filling: Option<Timestamp>,
     stored_bytes: u64,
     store_failure: Option<Failure>,
@@ -113,7 +113,7 @@ impl State {
         timeline
     }
 
-    /// Only heartbeats follow the first position that a stopping master reports.
+    /// Records where a stopping master's stream ends. The first position that it reports counts, because only heartbeats follow.
     pub(super) fn master_stops_at(&mut self, position: Position) {
         self.final_position
             .take_if(|known| known.history != position.history);
@@ -177,7 +177,7 @@ impl State {
         self.tail = Some(cut.header);
     }
 
-    /// Whether a backup leads to the end of the stored stream.
+    /// Whether the end of the stored stream can be reached by replaying from some backup.
     pub(super) fn is_recoverable(&self) -> bool {
         let runs = &self.timeline.runs;
         runs.last().is_some_and(|run| {

@@ -1,4 +1,6 @@
-//! Finds the backups after which the group lost data. No I/O.
+//! Finds the backups after which the group lost data, so that retention can hold them. No I/O.
+//!
+//! The signs of a loss are keys missing from the next backup, an archived flush, and a restart after an empty backup.
 
 use std::slice;
 
@@ -28,7 +30,8 @@ pub(super) fn find(manifests: &[&Manifest], timeline: &Timeline, flushes: &[Flus
     holds.collect()
 }
 
-/// Without a sample, the counts decide. They mean nothing across a resharding.
+/// The number of keys lost between two backups. Without a sample it compares their key counts, which is meaningless across
+/// a resharding.
 fn lost_keys(earlier: &Manifest, later: &Manifest) -> u64 {
     let (before, after) = (earlier.backup.keys, later.backup.keys);
     match &later.comparison {

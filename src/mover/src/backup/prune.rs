@@ -1,7 +1,7 @@
-//! Retention: keeps the newest backup from before the window, and all backups and segments after it.
+//! Applies the retention window: keeps the newest backup from before the window, and all backups and segments after it.
 //!
-//! A former owner may still exist in another cluster. Its backups therefore stay for its own window too, and its last one stays
-//! for good.
+//! A former owner of the store may still exist in another cluster. Its backups therefore also stay for its own window, and
+//! its last one stays indefinitely.
 //!
 //! A [held](crate::holds) backup stays too, with the segments up to the first backup after the loss.
 
@@ -22,7 +22,7 @@ use crate::{owner, segment::Run, sequence::Sequence, store::Store};
 
 /// A younger folder without a manifest may belong to a Job that is still running.
 const ABANDONED_AFTER: SignedDuration = SignedDuration::from_hours(24);
-/// Only so many former owners keep their last backup.
+/// The maximum number of former owners whose last backup is kept.
 const SPARED_MAX: usize = 3;
 const FLUSHES_MAX: usize = 50;
 
@@ -32,7 +32,7 @@ pub(super) struct Retained {
     pub(super) held: Vec<Hold>,
 }
 
-/// The `known` manifests are not read again.
+/// Deletes expired backups and segments. The `known` manifests are not read again.
 pub(super) async fn run(
     store: &Store,
     known: &Manifests,
@@ -125,7 +125,7 @@ fn days(count: u32) -> SignedDuration {
     SignedDuration::from_hours(24 * i64::from(count))
 }
 
-/// The newest segment always remains, because the archiver continues from it.
+/// Deletes the segments that no remaining backup needs. The newest always stays, because the archiver continues from it.
 async fn prune_segments(
     sequence: &Sequence<'_>,
     runs: &[Run],
@@ -136,7 +136,7 @@ async fn prune_segments(
     let Some(last) = runs.last().filter(|_| !kept.is_empty()) else {
         return Ok(());
     };
-    // Positions decide what a backup needs. Times only keep more, because the pods' clocks may differ.
+    // Positions decide what a backup needs. Times can only keep additional segments, because the pods' clocks may differ.
     let first_for = async |backups: &[Backup], time: Timestamp| {
         let is_needed = |run: &Run| {
             run.to.time >= time || backups.iter().any(|backup| run.contains(&backup.position))

@@ -1,6 +1,6 @@
-//! A sample of a backup's keys, from which the next backup finds out how many are gone. No I/O.
+//! Samples a backup's keys, so that the next backup can estimate how many were lost. No I/O.
 //!
-//! Counts cannot show that: they also fall when keys expire, and they rise again when clients write to an emptied group.
+//! Key counts cannot show that: they also fall when keys expire, and they rise again when clients write to an emptied group.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -23,11 +23,13 @@ pub(super) struct Sample {
     classes: Vec<Class>,
 }
 
-/// The keys of one database, either with or without a TTL. Many keys in one class thus do not hide the loss of another.
+/// The keys of one database, either with or without a TTL. Classes are sampled separately, so that a large one cannot hide
+/// the loss of another.
 #[derive(Debug, Default, Deserialize, Serialize)]
 struct Class {
     total: u64,
-    /// The keys with the lowest hashes. Each is its hash with its slot in the low bits, and maps to the second in which it expires.
+    /// The keys with the lowest hashes. Each is stored as its hash with its slot in the low bits, and maps to its expiry
+    /// time in seconds.
     keys: BTreeMap<u64, Option<i64>>,
 }
 
@@ -69,7 +71,7 @@ impl Sampler {
             }
             (lost * 2 > own).then(|| class.total.saturating_mul(lost) / class.keys.len() as u64)
         };
-        // A few keys with a TTL are mostly locks, which clients delete before they expire.
+        // Ignore a class with only a few keys that have a TTL. Those are mostly locks, which clients delete before they expire.
         let counts = |class: &&Class| {
             class.keys.len() == KEYS_PER_CLASS || class.keys.values().all(Option::is_none)
         };

@@ -47,7 +47,8 @@ pub(super) async fn snapshot(config: &Config) -> Result<(Snapshot, Option<String
     ))
 }
 
-/// A replica that is behind may still lack the keys of the last migration, or have those that left.
+/// Waits until the server has reached `offset`. A lagging replica may lack the keys that the last migration added, or have
+/// those that it removed.
 async fn catch_up(client: &mut Client, offset: Option<u64>) -> Result<(), Failure> {
     let begun = Instant::now();
     while client

@@ -65,7 +65,7 @@ pub(super) async fn source(config: &Config) -> Result<(Client, Info), Failure> {
     }
 }
 
-/// Repeats a failed attempt to connect for a few seconds.
+/// Retries a failed connection attempt for a few seconds.
 pub(crate) async fn patiently<T, E>(connect: impl AsyncFn() -> Result<T, E>) -> Result<T, E> {
     for _ in 0..RETRIES {
         if let Ok(found) = connect().await {

@@ -1,4 +1,4 @@
-//! Reads a new backup back from the store, through its checksum and the server's own RDB checker.
+//! Verifies a new backup by reading it back from the store, through its checksum and the server's own RDB checker.
 
 use std::fmt::{Display, Write as _};
 use std::io;
@@ -15,7 +15,7 @@ use tracing::warn;
 use crate::rdb;
 use crate::store::{Prefetch, Store};
 
-/// The end of the checker's output describes what it found.
+/// How much of the end of the checker's output is kept. That part describes what it found.
 const OUTPUT_BYTES_MAX: usize = 600;
 
 pub(super) struct Verified {
@@ -31,7 +31,7 @@ pub(super) fn rejected(why: impl Display) -> Failure {
     )
 }
 
-/// Sends the file to `walker` too.
+/// Verifies the stored file, and also sends its content to `walker`.
 pub(super) async fn run(
     store: &Store,
     key: &str,
@@ -79,7 +79,7 @@ pub(super) async fn run(
     })
 }
 
-/// Returns the SHA-256 digest.
+/// Reads the file, checks its CRC, and feeds it to the checker and the walker. Returns its SHA-256 digest.
 async fn read_back(
     mut chunks: Prefetch<'_>,
     crc64: &str,
@@ -93,10 +93,10 @@ async fn read_back(
         if let Some(input) = &mut checker
             && input.write_all(&chunk).await.is_err()
         {
-            // The checker has exited, and its status says why.
+            // The checker has exited, and its exit status gives the reason.
             checker = None;
         }
-        // The walker stops at a type that it does not know, which is no fault of the file.
+        // The walker stops at a type that it does not know, which does not mean that the file is damaged.
         walker.send(chunk).await.unwrap_or_default();
     }
     if checksum.finish().as_deref() != Ok(crc64) {

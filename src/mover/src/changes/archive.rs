@@ -62,7 +62,8 @@ impl<'a> Archive<'a> {
         Ok(mark.unwrap_or(&header.run.to).time)
     }
 
-    /// The stream between two positions, without the writes that a failover discarded. `None` across a gap.
+    /// The parts of the runs that lie between two positions, without the writes that a failover discarded. `None` if there
+    /// is a gap between them.
     pub(crate) fn legs(&self, from: &Position, to: &Position) -> Option<Vec<Leg<'_>>> {
         let runs = &self.timeline.runs;
         let mut index = runs.iter().rposition(|run| run.contains(to))?;
@@ -83,7 +84,7 @@ impl<'a> Archive<'a> {
         }
     }
 
-    /// Fails if a segment is missing.
+    /// Opens a reader for one leg. Fails if a segment is missing.
     pub(crate) async fn read(&self, leg: &Leg<'_>) -> Result<Reader<'a>> {
         let (mut first, mut sizes) = (0, Vec::new());
         if leg.from < leg.to {
@@ -109,7 +110,7 @@ pub(crate) fn position(run: &Run, offset: u64) -> Position {
     }
 }
 
-/// Yields a leg, one segment at a time.
+/// Reads a [`Leg`], one segment at a time.
 pub(crate) struct Reader<'a> {
     objects: Prefetch<'a>,
     history: String,

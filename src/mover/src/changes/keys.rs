@@ -1,4 +1,6 @@
-//! Learns from a server which words of a command are keys that it writes. That covers modules and future commands.
+//! Finds which arguments of a command are keys that it writes, by asking a server for its key specifications.
+//!
+//! Unlike a built-in table, that also covers modules and future commands.
 
 use std::collections::HashMap;
 
@@ -8,7 +10,7 @@ use duke_resp::Frame;
 use super::command::{Command, quote};
 use crate::connection::Connection;
 
-/// The commands that Redis replicates but describes to no client, each with the index of the key that it writes.
+/// The commands that Redis replicates but hides from `COMMAND INFO`, each with the index of the key that it writes.
 const HIDDEN: [(&str, usize); 2] = [("bitconvert", 1), ("bitroarop", 2)];
 
 enum Rule {
@@ -73,7 +75,7 @@ impl KeyTable {
 }
 
 impl KeyRange {
-    /// Reads a key specification that needs no look at the arguments.
+    /// Parses a key specification with fixed positions. Returns `None` if they depend on the arguments.
     fn of(specification: &Frame) -> Option<Self> {
         let number = |part: &str, name: &str| {
             field(field(field(specification, part)?, "spec")?, name)?.as_integer()

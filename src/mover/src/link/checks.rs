@@ -1,4 +1,4 @@
-//! Compares the source's master with the standby's servers.
+//! Checks that the standby's servers can take over from the source's master: RDB format, memory, modules and commands. No I/O.
 
 use std::collections::BTreeSet;
 
@@ -60,7 +60,8 @@ fn series(version: &str) -> (u32, u32) {
     (numbers.next().unwrap_or(0), numbers.next().unwrap_or(0))
 }
 
-/// A replica ignores `maxmemory`, so too much data shows only after promotion.
+/// Reports a source whose data exceeds the standby's `maxmemory`. A replica ignores that limit, so the problem would show
+/// only after promotion.
 pub(super) fn memory(source: &Info, target: &Target) -> Option<Finding> {
     let buffers = [
         "mem_clients_normal",
@@ -101,13 +102,14 @@ pub(super) fn modules(source: &Info, target: &Target) -> Option<Finding> {
     })
 }
 
-/// Only data is translated, so applications that use these commands would fail after the promotion.
+/// Reports commands that the source's clients use and Valkey lacks. Only data is translated, so those clients would fail
+/// after the promotion.
 pub(super) fn commands(source: &Info, used: &BTreeSet<String>, target: &Target) -> Option<Finding> {
     if !is_translated(source, target) {
         return None;
     }
     let names = missing(used, series(&target.version));
-    // An operator that was rolled back could not read a new variant of `Check`.
+    // Reuses `Modules`, because an operator that was rolled back could not parse a new variant of `Check`.
     (!names.is_empty()).then(|| Finding {
         check: Check::Modules,
         message: format!(

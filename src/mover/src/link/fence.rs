@@ -1,9 +1,10 @@
-//! `pipeline-mover fence`: makes every server of a standby's source reject writes, or undoes that.
+//! `pipeline-mover fence`: makes every server of a standby's source reject writes, or lifts that fence.
 //!
-//! Unless a partial fence is requested, it changes no server until all have accepted a command that changes nothing. The value
-//! of the fence encodes the previous settings, so both directions keep no state and can be interrupted and repeated.
+//! The fence is an unreachable `min-replicas-to-write`. Unless a partial fence is requested, no server is changed until all
+//! have accepted a no-op `CONFIG SET`. The fence's value encodes the previous settings, so both directions are stateless
+//! and can be interrupted and repeated.
 //!
-//! It never lifts a fence by itself: only the caller can know that the standby was not promoted.
+//! It never lifts a fence by itself, because only the caller can know that the standby was not promoted.
 
 use futures::future::join_all;
 use pipeline_mover_api::cluster::FenceReport;
@@ -53,7 +54,7 @@ struct Server {
 }
 
 impl Server {
-    /// Connects, and proves the permission for the changes that the server needs.
+    /// Connects, works out the changes that the server needs, and checks that `CONFIG SET` is permitted.
     async fn prepare(address: &str, access: &Access, lifts: bool) -> Result<Self, Problem> {
         let prepare = async {
             let mut client = Client::connect(address, access).await?;
@@ -76,7 +77,7 @@ impl Server {
         prepare.await.map_err(|error| problem(address, &error))
     }
 
-    /// Returns whether it changed anything.
+    /// Applies the changes, and returns whether there were any.
     async fn apply(mut self) -> Result<bool, Problem> {
         for (name, value) in &self.changes {
             let result = set(&mut self.client, name, *value).await;
@@ -99,7 +100,7 @@ fn problem(address: &str, error: &Error) -> Problem {
     }
 }
 
-/// The address of every master and replica, and whether the cluster has given it up.
+/// The address of every master and replica, and whether the cluster has marked it as failed.
 async fn servers(source: &Source, needs_all_slots: bool) -> Result<Vec<(String, bool)>, Problem> {
     if let Some(topology) = Seed::default().topology(source).await? {
         if needs_all_slots {

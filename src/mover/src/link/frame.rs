@@ -1,4 +1,4 @@
-//! Reads text from replies.
+//! Helpers that extract text from RESP replies.
 
 use duke_resp::Frame;
 

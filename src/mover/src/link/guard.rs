@@ -1,4 +1,8 @@
-//! Decides whether a source continues the standby's data. A full sync from any other source would destroy that data.
+//! Decides whether a source continues the standby's data, because a full sync from any other source would destroy that
+//! data. No I/O.
+//!
+//! It tracks the replication IDs that the standby has followed. It accepts a failover of the source, and refuses a source
+//! that has restarted empty or with older data.
 
 use crate::client::Info;
 
@@ -26,7 +30,8 @@ pub(super) struct Guard {
 }
 
 impl Guard {
-    /// Takes a changed replication ID from the configuration: an echo of [`Self::history`], or a user's decision.
+    /// Applies a changed replication ID from the configuration, which is either the operator's copy of [`Self::history`] or
+    /// a user's decision to accept another source.
     pub(super) fn configure(&mut self, history: Option<&String>) {
         let is_known = history.is_some_and(|id| self.lineage.contains(id));
         if !is_known || history == self.refused.as_ref() {

@@ -1,7 +1,7 @@
 //! `pipeline-mover logins`: checks which users of a standby's source could log in at the standby.
 //!
-//! It compares the hashes in `ACL LIST`. A Pipeline denies that command to a replication user, so the alternative is to try
-//! the standby's passwords at the source, which cannot reveal further passwords of a user.
+//! It compares the hashes in `ACL LIST`. A Pipeline denies that command to a replication user, so the fallback is to try
+//! the standby's passwords at the source. That cannot detect any additional passwords that a user has there.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -52,7 +52,7 @@ async fn check(client: &mut Client, standby: &Passwords) -> Result<LoginReport, 
     Ok(LoginReport { method, users })
 }
 
-/// `None` if the server refuses the subcommand.
+/// The lines of the reply to an `ACL` subcommand, or `None` if the server refuses it.
 async fn acl(client: &mut Client, subcommand: &str) -> Result<Option<Vec<String>>, Error> {
     let lines = |reply: &Frame| {
         let lines = reply.as_array().into_iter().flatten().filter_map(text);
@@ -65,7 +65,7 @@ async fn acl(client: &mut Client, subcommand: &str) -> Result<Option<Vec<String>
     }
 }
 
-/// `None` if the user in this line of `ACL LIST` cannot log in at the source.
+/// Compares one line of `ACL LIST` with the standby's passwords. Returns `None` if that user cannot log in at the source.
 fn compare(line: &str, standby: &Passwords) -> Option<(String, Verdict)> {
     let (name, rules) = line.strip_prefix("user ")?.split_once(' ')?;
     let has = |rule: &str| rules.split(' ').any(|it| it == rule);

@@ -193,7 +193,8 @@ impl Relay<'_> {
         }
     }
 
-    /// `snapshot_bytes` is unknown in a diskless sync, where the stream starts only after the first acknowledgement.
+    /// Copies the source's bytes to the server. `snapshot_bytes` is `None` in a diskless sync, where the stream starts only
+    /// after the first acknowledgement.
     async fn copy(
         &self,
         mut source: impl AsyncRead + Unpin,
@@ -221,7 +222,8 @@ impl Relay<'_> {
         }
     }
 
-    /// A replica that has lost its master keeps its own replicas connected, so silence has to be compared with the master.
+    /// Reads from the source, and fails if the stream has stalled. A replica that has lost its master keeps its own
+    /// replicas connected, so only the master's offset distinguishes a stall from an idle source.
     async fn read(
         &self,
         source: &mut (impl AsyncRead + Unpin),
@@ -245,8 +247,10 @@ impl Relay<'_> {
         bail!("the stream has stalled")
     }
 
+    /// Forwards the server's acknowledgements to the source.
+    ///
     /// A master is always sent offset 0, so that the standby never counts for `WAIT`. A replica gets the true offset,
-    /// without which it would delay its shutdown; it disconnects the link when it is promoted.
+    /// without which it would delay its shutdown. It disconnects the link when it is promoted.
     async fn acknowledge(
         &self,
         mut acks: Acks<impl AsyncRead + Unpin>,

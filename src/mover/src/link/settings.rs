@@ -1,4 +1,5 @@
-//! Reads a source server's settings, with `CONFIG GET` or as a Pipeline publishes them.
+//! Reads a source server's settings with `CONFIG GET` or, if that is denied, from the ACL user names in which a Pipeline
+//! publishes them.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +10,7 @@ use crate::client::{Client, Error};
 
 type Settings = BTreeMap<String, String>;
 
-/// Remembers the way that works on a connection, because a server logs each command that it denies.
+/// Remembers which method works on a connection, because a server logs each command that it denies.
 #[derive(Default)]
 pub(super) struct Reader {
     uses_published: bool,
@@ -53,7 +54,7 @@ async fn from_config(client: &mut Client) -> Result<Settings, Error> {
     refusal.map_or(Ok(settings), Err)
 }
 
-/// `None` if the server publishes nothing.
+/// Reads the published settings. Returns `None` if the server publishes none.
 async fn from_users(client: &mut Client) -> Result<Option<Settings>, Error> {
     let reply = match client.call(&["ACL", "USERS"]).await {
         Err(Error::Refused { .. }) => return Ok(None),

@@ -15,7 +15,7 @@ use super::topology::{Seed, Topology};
 use crate::client::Info;
 use crate::shard::{ALL_SLOTS, View, is_shard};
 
-/// One look at the source.
+/// The result of one probe of the source.
 pub(super) struct Outcome {
     pub(super) probe: Result<Probe, Problem>,
     pub(super) report: Report,
@@ -128,7 +128,7 @@ impl Monitor {
             ..source.clone()
         };
         let mut probe = self.master.probe(&direct).await?;
-        // Only the master itself reports its migrations. It is asked after the fence and the offset were read.
+        // Only the master itself reports its migrations. Query it after the fence and the offset have been read.
         let view = match self.master.connection() {
             Some(client) => View::read(client).await.map_err(|it| it.message),
             None => Err("the connection was closed".to_owned()),
@@ -157,7 +157,7 @@ impl Monitor {
         Ok(probe)
     }
 
-    /// A replica that would accept writes after a failover, or may have taken over already.
+    /// Describes a replica that would accept writes after a failover, or may have been promoted already, if there is one.
     async fn unfenced(&mut self, replicas: &[String], access: &Access) -> Option<String> {
         let mut kept = std::mem::take(&mut self.replicas);
         let checks = replicas.iter().map(|address| {

@@ -1,4 +1,4 @@
-//! Finds and queries the source's servers. Only `fence` changes them.
+//! Finds the source's master and replicas, by address or through Sentinels, and probes the master. It never changes a server.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
@@ -13,10 +13,10 @@ use super::frame::{field, text};
 use super::{commands, settings::Reader};
 use crate::client::{Client, Error, Info};
 
-/// How long one Sentinel is asked. A partitioned one would keep naming a former master.
+/// How long the link keeps asking the same Sentinel. A partitioned one would keep reporting a former master.
 const SENTINEL_TURN: Duration = Duration::from_secs(10);
 
-/// One look at the source's master.
+/// The result of one probe of the source's master.
 #[derive(Clone, Debug)]
 pub(super) struct Probe {
     pub(super) address: String,
@@ -50,7 +50,7 @@ pub(super) struct Monitor {
 
 impl Monitor {
     pub(super) async fn probe(&mut self, source: &Source) -> Result<Probe, Problem> {
-        // A server may have closed a kept connection, which says nothing about its health.
+        // A server may have closed a reused connection while it is healthy, so retry with new connections.
         if self.source.as_ref() == Some(source)
             && let Ok(probe) = self.query(source).await
         {
@@ -157,7 +157,7 @@ impl Server {
     }
 }
 
-/// The configured address, or that of the master that the Sentinels name.
+/// The configured address, or that of the master that the Sentinels report.
 pub(super) async fn address(source: &Source) -> Result<String, Problem> {
     match &source.master {
         Discovery::Address(address) => Ok(address.clone()),
@@ -165,7 +165,7 @@ pub(super) async fn address(source: &Source) -> Result<String, Problem> {
     }
 }
 
-/// The first Sentinel that names a master, and that master's address.
+/// The first Sentinel that reports a master, and that master's address.
 async fn first_sentinel(sentinels: &Sentinels) -> Result<(Client, String), Problem> {
     let attempts = sentinels.addresses.iter().map(|address| async move {
         let mut client = Client::connect(address, &sentinels.access).await?;
@@ -177,7 +177,7 @@ async fn first_sentinel(sentinels: &Sentinels) -> Result<(Client, String), Probl
     while let Some(attempt) = attempts.next().await {
         match attempt {
             Ok(found) => return Ok(found),
-            // A Sentinel that answered says more than one that is down.
+            // The error of a Sentinel that replied is more useful than that of one that is down.
             Err(error) if matches!(failure, Error::Unreachable(_)) => failure = error,
             Err(_) => {}
         }

@@ -1,4 +1,4 @@
-//! What the link knows about the source and its streams, and the status that follows from it.
+//! The link's state of the source and of its streams. It decides when a server may replicate, and derives the status. No I/O.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::{IpAddr, SocketAddr};
@@ -41,7 +41,7 @@ pub(super) struct State {
     failures: BTreeMap<IpAddr, Failure>,
     without_replica_since: Option<Instant>,
     pub(super) report: Report,
-    /// Ends the streams that are open.
+    /// Cancelled to end all open streams.
     pub(super) halt: CancellationToken,
     paused_until: Option<Instant>,
     pub(super) stop: Stop,
@@ -115,10 +115,10 @@ impl State {
         self.record(outcome.probe, now, time);
     }
 
-    /// Pauses a shard's streams when a server leaves at the fence, as it does when it is promoted.
+    /// Pauses a shard's streams when a server disconnects after reaching the fence, as it does when it is promoted.
     ///
-    /// Servers in Cluster mode cannot be detached beforehand. A replica that received a later ping or expiry than its new master
-    /// would need a full sync.
+    /// Servers in Cluster mode cannot be detached beforehand. A replica that received a later ping or expiry than its new
+    /// master would need a full sync.
     pub(super) fn detect_promotion(&mut self, server: SocketAddr, now: Instant) {
         let ends = self.streams.get(&server).zip(self.fence.as_ref());
         let is_at_fence =
@@ -143,7 +143,8 @@ impl State {
             self.without_replica_since = None;
         }
         if master.fenced == Some(true) {
-            // Pings and expiry keep moving a fenced master's offset, so a lagging server might never reach the latest.
+            // Keep the first position. Pings and expiries keep advancing a fenced master's offset, so a lagging server
+            // might never reach the latest.
             let kept = fence.filter(|fence| fence.history == history);
             self.fence = kept.or(Some(Position { history, offset }));
         }
@@ -161,7 +162,8 @@ impl State {
         self.samples.push_back((offset, now, time));
     }
 
-    /// The master can keep answering after its stream has stopped, so only a sample that a server reached counts.
+    /// When the standby last had everything that the master had. The master can keep responding after its stream has
+    /// stopped, so only a sample that a server has reached counts.
     fn last_complete(&self) -> Option<Timestamp> {
         let reached = self.guard.reached();
         let sample = self

@@ -1,14 +1,15 @@
-//! What the link does after it could not translate something. Pure.
+//! Decides how the link retries after the translation for Valkey has refused a command or key. No I/O.
 //!
-//! No server gets past that point of the stream, so none reaches a later fence. After a pause, the servers that stopped
-//! get a full sync, which has the effect of a refused command. It fails in turn while the source has a refused key.
+//! No server gets past that point of the stream, so none can reach a later fence. After a pause, the stopped servers get a
+//! full sync, whose snapshot includes the effect of a refused command. That sync fails too as long as the source has a key
+//! that cannot be translated.
 
 use std::time::{Duration, Instant};
 
 use pipeline_mover_api::link::{Cause, Position, Problem};
 use pipeline_mover_translate::Error;
 
-/// The pause doubles, because each attempt costs the source a fork.
+/// The first pause. It doubles after each stop, because each attempt costs the source a fork.
 const PAUSE_MIN: Duration = Duration::from_secs(10);
 const PAUSE_MAX: Duration = Duration::from_mins(5);
 /// After this long without a stop, the next one has the shortest pause.
@@ -16,7 +17,7 @@ const FORGOTTEN_AFTER: Duration = Duration::from_hours(1);
 
 #[derive(Default)]
 pub(super) struct Stop {
-    /// Until a server has got past the stop.
+    /// The reason for the stop, until a server has got past it.
     problem: Option<Problem>,
     position: Option<Position>,
     is_in_snapshot: bool,
@@ -58,7 +59,8 @@ impl Stop {
         self.problem.as_ref()
     }
 
-    /// Why servers have to wait. A fenced source sends no further writes, and applications wait for the standby.
+    /// Why servers must wait before they retry. A stop in the stream causes no wait once the source is fenced, because no
+    /// more writes follow and applications are waiting for the standby.
     pub(super) fn obstacle(&self, is_fenced: bool, now: Instant) -> Option<&Problem> {
         let (start, length) = self.pause?;
         let waits = now < start + length && (self.is_in_snapshot || !is_fenced);

@@ -15,7 +15,8 @@ use super::source::{join, server_problem};
 use crate::client::{Client, Error};
 use crate::shard::is_partition;
 
-/// How long the seed may be silent before other servers are asked too. Their addresses may have been reused.
+/// How long to wait for the seed before other known servers are queried too. The seed goes first because their addresses
+/// may have been reused.
 const SEED_LEAD: Duration = Duration::from_secs(1);
 const ENDPOINT_TYPE: &str = "cluster-preferred-endpoint-type";
 
@@ -27,7 +28,8 @@ pub(super) struct Member {
     pub(super) address: String,
     master: Option<String>,
     slots: String,
-    /// Whether most masters have lost it. One server's suspicion may be its own partition.
+    /// Whether most masters consider it failed. A single server's suspicion does not count, because that server may be the
+    /// partitioned one.
     pub(super) has_failed: bool,
 }
 

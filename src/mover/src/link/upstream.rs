@@ -1,4 +1,4 @@
-//! Chooses the server of the source that one server of the standby copies from, and passes its `PSYNC` on.
+//! Chooses the source server from which one server of the standby replicates, and forwards its `PSYNC`.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use super::guard::has_backlog;
 use super::source::Probe;
 use crate::client::{Client, Error, Info, Psync};
 
-/// The capabilities that are passed on. Others need a second connection or change the format.
+/// The `REPLCONF capa` values that are forwarded. Others need a second connection or change the format.
 const CAPABILITIES: [&str; 2] = ["eof", "psync2"];
 const CATCH_UP_POLLS: u32 = 20;
 const CATCH_UP_INTERVAL: Duration = Duration::from_millis(50);
@@ -81,7 +81,7 @@ impl Upstream {
         None
     }
 
-    /// A replica that is behind the standby would answer with a full sync.
+    /// Waits briefly for the replica to reach `offset`, because one that is behind the standby would answer with a full sync.
     async fn catch_up(&mut self, offset: u64) -> Option<()> {
         for _ in 0..CATCH_UP_POLLS {
             if !self.info.is_synced_replica() {
@@ -100,7 +100,7 @@ impl Upstream {
         None
     }
 
-    /// Returns the replication ID, and the offset of the snapshot if one follows.
+    /// Sends `PSYNC`. Returns the replication ID, and the offset of the snapshot if one follows.
     ///
     /// No `listening-port` is sent, so that Sentinels cannot reach or promote the standby.
     pub(super) async fn psync(

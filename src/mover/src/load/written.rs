@@ -58,7 +58,7 @@ pub(super) async fn sample(
     Ok(Some(found.map(scale).collect()))
 }
 
-/// The connection, and the time of its first write.
+/// Starts replicating from a server's current offset. Returns the connection and the time at which the sample begins.
 async fn attach(servers: &Servers) -> Option<(Client, Instant)> {
     let found = match &servers.replicas {
         Some(replicas) => snapshot::replica(replicas, &servers.group).await,

@@ -1,4 +1,4 @@
-//! An RDB file in the store, as users have it: possibly compressed with gzip, or followed by a marker or padding.
+//! Reads an RDB file from the store, including a user-supplied one that is compressed with gzip or followed by a marker or padding.
 
 use std::io::Write as _;
 use std::mem;
@@ -17,7 +17,7 @@ const INFLATED_AT_ONCE: usize = 8 * 1024;
 const AOF: &str = "it is an AOF. Load it into a server, run SAVE, and restore that dump.rdb";
 const PACKED: &str =
     "it is packed in a format other than gzip. Unpack it, and restore the RDB file";
-/// How the files begin that are mistaken for RDB files.
+/// The first bytes of files that users mistake for RDB files, each with its message.
 const OTHER_KINDS: [(&[u8], &str); 7] = [
     (b"*", AOF),
     (b"#TS:", AOF),
@@ -41,7 +41,7 @@ pub(super) struct Dump {
 }
 
 impl Dump {
-    /// A file that the mover wrote. `None` unless it has the recorded size.
+    /// Opens a file that the mover wrote. Returns `None` unless it has the recorded size.
     pub(super) async fn of_backup(
         store: &Store,
         key: &str,
@@ -55,7 +55,7 @@ impl Dump {
         Ok(Some(dump))
     }
 
-    /// Any file. One that does not end with a plain trailer is read once to find its end.
+    /// Opens any RDB file. One that does not end with a plain trailer is read once to find its end.
     pub(super) async fn of_file(store: &Store, key: &str) -> Result<Self, Failure> {
         let Some(size) = store.size(key).await? else {
             return Err(missing(store, key).await);

@@ -1,8 +1,8 @@
-//! One server's connection: a full sync, the replayed stream, then pings.
+//! Feeds one server during a restore: a full sync, the replayed stream, and then keep-alives.
 //!
-//! A group that continues the archive must end up at the archive's last position. Its servers are sent the original offsets.
-//! Once a server has all the data, it is disconnected, and gets the archive's replication ID when it reconnects. To the
-//! archiver, the promotion then looks like a failover, and no new backup is needed.
+//! A group that continues the archive must end up at the archive's last position, so its servers are sent the original
+//! offsets. Once a server has all the data, it is disconnected, and gets the archive's replication ID when it reconnects.
+//! To the archiver, the promotion then looks like a failover, and no new backup is needed.
 
 use std::convert::Infallible;
 use std::io;
@@ -210,7 +210,7 @@ impl Feed<'_> {
         Ok(self.write(&withheld).await?)
     }
 
-    /// Returns the number of bytes sent.
+    /// Replays one span of the archive, and returns the number of bytes sent.
     async fn send_span(
         &mut self,
         store: &Store,

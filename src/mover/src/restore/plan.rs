@@ -116,7 +116,7 @@ impl Plan {
         })
     }
 
-    /// The newest recoverable state of a store that the restored group goes on writing to.
+    /// Plans the newest recoverable state of a store that the restored group will continue to write to.
     pub(super) async fn for_heir(store: &Store) -> Result<Self, Failure> {
         let archive = Archive::open(store).await?;
         let plan = archive.newest_recoverable().await?;
@@ -194,7 +194,7 @@ impl Plan {
     }
 }
 
-/// What the store holds, leaving the archive aside. A restore needs no readable owner.
+/// The store's coverage from its backups alone, ignoring the archive. An unreadable owner record does not prevent a restore.
 async fn backups_coverage(store: &Store, backups: &[Backup]) -> Result<Coverage, Failure> {
     let owner = match owner::read(store).await {
         Err(failure) if failure.cause == Cause::StoreUnavailable => return Err(failure),
@@ -207,7 +207,7 @@ async fn backups_coverage(store: &Store, backups: &[Backup]) -> Result<Coverage,
     })
 }
 
-/// Fails if the newest manifest is unreadable: an older backup must be the user's choice.
+/// The newest backup. Fails if the newest manifest is unreadable, because only the user may choose an older backup.
 fn latest_backup(manifests: &Manifests) -> Result<Backup, Failure> {
     let latest = manifests.backups().pop();
     if let Some((id, failure)) = manifests.unreadable.last_key_value()
@@ -270,7 +270,8 @@ impl<'a> Archive<'a> {
         }
     }
 
-    /// Like [`Self::latest`], but falls back to the time before a gap that no backup follows. An heir has no other choice.
+    /// Like [`Self::latest`], but falls back to the time before a gap that no backup follows. An automatic restore has no
+    /// user to choose another target.
     async fn newest_recoverable(&self) -> Result<Plan, Failure> {
         let failure = match self.latest().await {
             Err(failure) if failure.cause == Cause::TargetNotRecoverable => failure,

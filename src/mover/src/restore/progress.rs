@@ -1,4 +1,4 @@
-//! How far each server's restore is, and when a failed one may be repeated.
+//! Tracks each server's progress in a restore, and the back-off before a failed attempt is retried.
 
 use std::collections::{HashMap, HashSet};
 use std::net::{IpAddr, SocketAddr};
@@ -15,14 +15,14 @@ use crate::listener::Replica;
 
 const PAUSE_MIN: Duration = Duration::from_secs(1);
 const PAUSE_MAX: Duration = Duration::from_secs(30);
-/// A server may restart once or twice for reasons of its own.
+/// How many early disconnects do not count as a failure. A server may restart once or twice for unrelated reasons.
 const ABORTS_TOLERATED: u32 = 2;
 
 #[derive(Default)]
 pub(super) struct Progress {
     /// The offset of a server that has all the data.
     pub(super) end: Option<u64>,
-    /// The archive's history, if the servers adopt it once they have all the data.
+    /// The archive's replication ID, if the servers adopt it once they have all the data.
     pub(super) adopted: Option<String>,
     servers: HashMap<SocketAddr, Server>,
     /// The servers that have had all the data at some time.
@@ -39,7 +39,7 @@ struct Server {
 }
 
 impl Progress {
-    /// Returns how long to wait before the next attempt.
+    /// Records a failure, and returns how long to wait before the next attempt.
     pub(super) fn fail(&mut self, failure: Failure) -> Duration {
         warn!("{failure}");
         self.failure = Some((failure, Instant::now()));
@@ -76,9 +76,9 @@ impl Progress {
         self.servers.get(&peer).is_some_and(|server| server.is_done)
     }
 
-    /// Whether a server that connects has all the data. `own` is this process's history.
+    /// Whether a server that connects has all the data. `own` is this process's replication ID.
     pub(super) fn is_complete(&self, replica: &Replica, own: &str) -> bool {
-        // Servers of the former group have the archive's history too.
+        // Servers of the former group have the archive's replication ID too.
         let has_adopted = self.adopted.as_ref() == Some(&replica.history)
             && self.finished.contains(&replica.peer.ip());
         (replica.history == own || has_adopted)
@@ -94,7 +94,7 @@ impl Progress {
             .is_some_and(|server| server.is_done)
     }
 
-    /// A server disconnected early. The protocol does not say why.
+    /// Counts an early disconnect, and reports a failure if they repeat. The protocol gives no reason for one.
     pub(super) fn aborted(&mut self, peer: SocketAddr, plan: &Plan) {
         let aborts = self.aborts.entry(peer.ip()).or_default();
         *aborts += 1;

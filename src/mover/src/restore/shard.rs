@@ -119,7 +119,7 @@ pub(crate) async fn choose<'a>(
     match target {
         Target::LatestBackup | Target::Rdb(_) => choice::newest(parts, Timestamp::MAX),
         Target::Backup(id) => choice::with_backup(parts, id),
-        // If a gap lay at that time, the backups that ended it are used.
+        // If that time falls in a gap, use the backups that ended the gap.
         Target::LatestTime => choice::latest(parts, as_of.unwrap_or(Timestamp::MAX))
             .or_else(|_| choice::latest(parts, Timestamp::MAX)),
         Target::Time(time) => choice::at(parts, *time),
@@ -191,7 +191,8 @@ async fn from_own_store(own: &api::Store, shard: &Shard, heir: &Owner) -> Result
     )
 }
 
-/// A manifest whose kind was changed to sharded must not start empty next to the backups of its former self.
+/// Restores the backups of an unsharded Pipeline of the same name. A manifest whose kind was changed to `ShardedPipeline`
+/// must not start empty while those exist.
 async fn from_unsharded_predecessor(
     common: &api::Store,
     shard: &Shard,
@@ -210,7 +211,7 @@ async fn from_unsharded_predecessor(
     unsharded(common, plan, shard).await
 }
 
-/// Data that was not written by several shards can have keys in any slot, so it goes into a single shard.
+/// Accepts unsharded data only for a single shard with all slots, because its keys can be in any slot.
 async fn unsharded(store: &api::Store, plan: Plan, shard: &Shard) -> Result<Found, Failure> {
     if plan.slots.as_deref().is_some_and(|it| it != ALL_SLOTS) {
         let message = "The store is the folder of one shard. Name the prefix above it";

@@ -1,8 +1,8 @@
 //! Chooses one stored state for each shard, such that every slot is restored exactly once. No I/O.
 //!
-//! A state holds all keys of the slots recorded with it, and no others. States whose slots fit together therefore lack no key,
-//! whatever reshardings lie between them. Shards are added and removed at the end, so a set consists of the first few
-//! folders, and those of removed shards are left over.
+//! A state holds all keys of the slots recorded with it, and no others. States whose slots partition the key space
+//! therefore lack no key, whatever reshardings lie between them. Resharding adds and removes the highest-numbered shards,
+//! so a complete set consists of the first few folders, and those of removed shards are ignored.
 
 use std::collections::BTreeSet;
 
@@ -60,7 +60,7 @@ impl Part {
     }
 }
 
-/// The first states that cover all slots.
+/// The shortest prefix of `states` that covers every slot exactly once.
 fn complete<'a>(states: impl Iterator<Item = Option<State<'a>>>) -> Option<Set<'a>> {
     let (mut set, mut slots) = (Set::new(), Vec::new());
     for state in states {
@@ -94,7 +94,8 @@ fn span(set: &[State<'_>]) -> Option<(Timestamp, Timestamp)> {
     times.clone().min().zip(times.max())
 }
 
-/// The set whose oldest state is newest, because the folder of a removed shard can complete a later one with stale data.
+/// The newest complete set up to `limit`. Sets are ranked by their oldest state, because the folder of a removed shard can
+/// complete a later set with stale data.
 pub(crate) fn newest(parts: &[Part], limit: Timestamp) -> Result<Set<'_>, Failure> {
     if let Some(damage) = parts.iter().find_map(|it| it.damage.clone()) {
         return Err(damage);
@@ -169,7 +170,8 @@ pub(crate) fn at(parts: &[Part], time: Timestamp) -> Result<Set<'_>, Failure> {
     })
 }
 
-/// Each shard that flushed at about the same time stops before its own flush, and the others at the first of them.
+/// The states just before a flush. Each shard that flushed at about the same time stops before its own flush, and the
+/// others at the time of the first.
 pub(crate) fn before_flush<'a>(parts: &'a [Part], flush: &Flush) -> Result<Set<'a>, Failure> {
     let distance = |it: &&Flush| it.time.duration_since(flush.time).abs();
     let own = parts.iter().map(|part| {
@@ -206,7 +208,7 @@ pub(crate) fn catalogue(parts: &[Part]) -> Catalogue {
     }
 }
 
-/// Each set under the name of shard 0's backup, with the total size and the largest memory use.
+/// Lists each complete set of backups under the ID of shard 0's, with the total size and the largest memory use.
 fn backups(parts: &[Part]) -> Vec<Backup> {
     let sets = backup_sets(parts);
     let total = |(first, _): &(Backup, String)| {

@@ -1,4 +1,4 @@
-//! Turns a store's errors into failures that are fit for a Pipeline's status.
+//! Converts a store's errors to failures for a Pipeline's status, without credentials or details that change at each retry.
 
 use std::error::Error;
 use std::fmt::Display;

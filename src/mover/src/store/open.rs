@@ -1,4 +1,4 @@
-//! Builds the client for a store's URL and mounted credentials. This makes no request.
+//! Builds the client for a store from its URL and mounted credentials, without sending any request.
 
 use std::collections::BTreeMap;
 use std::str::FromStr;
@@ -17,7 +17,7 @@ use tracing::warn;
 
 use super::Store;
 
-/// The limit for one request, which carries at most one part of a file.
+/// The timeout of one request, which carries at most one part of a file.
 const REQUEST_TIMEOUT: Duration = Duration::from_mins(1);
 
 impl Store {
@@ -182,8 +182,8 @@ fn settings<Key: FromStr>(
     Ok(known.collect())
 }
 
-/// Warns unless the pod was given an identity. Without one, the client falls back to the node's. GKE injects nothing,
-/// because its metadata server answers for the pod.
+/// A warning if no cloud identity was injected into the pod, because the client then falls back to the node's. GKE injects
+/// nothing, since its metadata server answers for the pod.
 fn identity_warning(prefix: &str, is_set: impl Fn(&str) -> bool) -> Option<String> {
     let (variables, remedy): (&[&str], _) = match prefix {
         "AWS_" => (
@@ -241,7 +241,7 @@ fn client(config: &api::Store) -> Result<ClientOptions> {
     Ok(options)
 }
 
-/// Rides out a few seconds of errors. Longer outages are reported, and retried by the caller.
+/// Retries through a few seconds of errors. Longer outages are reported, and retried by the caller.
 fn retry() -> RetryConfig {
     RetryConfig {
         max_retries: 8,

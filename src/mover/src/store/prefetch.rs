@@ -1,4 +1,4 @@
-//! Concurrent reads with bounded memory, delivered in order.
+//! Reads objects or ranges from the store concurrently, with bounded memory, and delivers them in order.
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -16,7 +16,7 @@ const REQUESTS_MAX: usize = 32;
 
 type Request = AbortOnDropHandle<Result<Bytes, Failure>>;
 
-/// Each read is a task, so a server that pauses for minutes to load a snapshot causes no request to time out.
+/// An ordered stream of reads. Each is its own task, so no request times out while a server pauses for minutes to load a snapshot.
 pub(crate) struct Prefetch<'a> {
     store: &'a Store,
     wanted: Box<dyn Iterator<Item = (String, Range<u64>)> + Send + 'a>,

@@ -1,7 +1,8 @@
-//! Estimates what `MEMORY USAGE` reports for a key, from its strings in an RDB file. Pure.
+//! Estimates what `MEMORY USAGE` reports for a key, from its strings in an RDB file. No I/O.
 //!
-//! The constants are the sizes of the servers' structures on 64 bits with jemalloc. The process tests compare the result with
-//! real servers. For streams the result is the memory in use, because before Redis 8.2 that command overstates it several times.
+//! The constants are the sizes of the servers' structures on 64-bit systems with jemalloc. The process tests compare the
+//! result with real servers. For streams, the result is the memory actually in use, because before Redis 8.2 `MEMORY USAGE`
+//! overstates it several times.
 
 use pipeline_mover_translate::walk::Key;
 
@@ -11,7 +12,7 @@ const TABLE_ENTRY: u64 = 24;
 const TABLE: u64 = 64;
 /// A sorted set's structure and the head of its skip list.
 const SKIP_LIST: u64 = 660;
-/// The same with a B+ tree, whose first leaf is mostly empty.
+/// The fixed size of a sorted set with a B+ tree, whose first leaf is mostly empty.
 const REDIS_TREE: u64 = 350;
 const VALKEY_TREE: u64 = 2600;
 /// A list, and each of its nodes.
@@ -21,7 +22,7 @@ const STREAM_NODE: u64 = 4096;
 /// The binary data that a file has for each pending entry of a stream.
 const PENDING_STORED: u64 = 40;
 
-/// How a server lays its data out.
+/// The server releases that differ in their memory layout.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub(super) enum Server {
     /// Before Redis 7.2, even a short list has nodes.
@@ -80,7 +81,7 @@ impl Server {
         }
     }
 
-    /// A table of `count` elements, without them.
+    /// The size of a hash table with `count` elements, excluding the elements themselves.
     const fn table(self, count: u64) -> u64 {
         if self.is_valkey() {
             return 2 * TABLE + count * 14;
@@ -99,7 +100,7 @@ enum Encoding {
     SortedSet,
     Hash,
     Stream,
-    /// Counts with its stored size.
+    /// An unknown layout, which is estimated by its stored size.
     #[default]
     Opaque,
 }

@@ -19,7 +19,7 @@ use crate::key_slot::slot_of;
 use crate::session::Session;
 use crate::shard::is_shard;
 
-/// A transaction blocks the master's other clients, so it is kept short.
+/// The maximum number of keys in a transaction. A transaction blocks the master's other clients, so it is kept short.
 pub(super) const BATCH_KEYS: usize = 500;
 const BATCH_BYTES: u64 = 1 << 20;
 /// How long each batch waits for the replicas, which keeps their buffers on the master from overflowing.
@@ -303,7 +303,7 @@ impl Copier {
         select(&mut self.master, database).await
     }
 
-    /// Reads the earlier state of a batch, without the keys that the master would refuse for their size, and their units.
+    /// Reads the earlier state of a batch. Omits the keys that are too large for the master, and the rest of their units.
     pub(super) async fn read<'a>(&mut self, batch: &'a [Item]) -> Result<Vec<Value<'a>>> {
         for Item { name, .. } in batch {
             self.scratch.queue(&["SELECT", &name.0.to_string()]);
@@ -381,7 +381,7 @@ impl Copier {
         self.count(steps, results).map(|()| true)
     }
 
-    /// Copies a batch whose keys are independent, whatever the master has written to them.
+    /// Copies a batch of independent keys, overwriting whatever the master has for them.
     pub(super) async fn overwrite(&mut self, batch: &[Item]) -> Result<()> {
         let values = self.read(batch).await?;
         if self.is_shard {
@@ -450,7 +450,7 @@ impl Copier {
             .unwrap_or(0))
     }
 
-    /// Call this after each batch.
+    /// Waits briefly for the replicas to catch up. Call this after each batch.
     pub(super) async fn wait_for_replicas(&mut self) -> Result<()> {
         let info = self.master.info("replication").await?;
         // Movers announce port 0, and never acknowledge a write.

@@ -1,6 +1,8 @@
-//! Tracks which keys a period wrote, what has happened to each since, and between which keys data has moved. No I/O.
+//! Tracks which keys were written during an undo's period, what has happened to each since, and between which keys data has
+//! moved. No I/O.
 //!
-//! An undo marks its writes with its start, their *origin*. Such a write returns the key to what is known about it at the origin.
+//! An undo marks its writes with the position at which its period starts, their *origin*. When such a write appears in the
+//! stream, the key's tracked state reverts to what it was at the origin.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
@@ -52,7 +54,7 @@ impl<T: Copy + Default + PartialEq> Changes<T> {
     }
 }
 
-/// A selected key that the period wrote.
+/// A selected key that was written during the period.
 #[derive(Default)]
 struct Tracked {
     state: Changes<State>,
@@ -81,7 +83,7 @@ pub(super) struct Damage<'a> {
     pub(super) start: Position,
     is_in_period: bool,
     keys: BTreeMap<u32, HashMap<Arc<[u8]>, Tracked>>,
-    /// Whether a move between two keys is in effect in the first, which is tracked.
+    /// For each pair of keys whose first is tracked, whether a data move between them is currently in effect.
     links: BTreeMap<(Name, Name), Changes<bool>>,
     /// The key that another undo wrote last, with its [`Decoder::unit`].
     last_in_unit: Option<(u64, Name)>,
@@ -91,7 +93,7 @@ pub(super) struct Damage<'a> {
     swapped: BTreeMap<(u32, u32), u64>,
     /// The period's last transaction that wrote an unselected key, and the last that wrote a selected one.
     transactions: [Option<u64>; 2],
-    /// Whether a script or transaction of the period wrote both selected and unselected keys.
+    /// Whether a script or transaction in the period wrote both selected and unselected keys.
     pub(super) splits_transaction: bool,
     /// The number of commands in the period that changed no key.
     pub(super) keyless: u64,
@@ -128,7 +130,7 @@ impl<'a> Damage<'a> {
         self.keys.get_mut(&database)?.get_mut(key)
     }
 
-    /// The selected keys that the period wrote, in those databases that pass the filter.
+    /// The selected keys that were written during the period, in the databases that pass the filter.
     pub(super) fn names(&self, filter: impl Fn(u32) -> bool) -> Vec<Name> {
         let maps = self.keys.iter().filter(|(database, _)| filter(**database));
         maps.flat_map(|(database, keys)| keys.keys().map(|key| (*database, Arc::clone(key))))
@@ -162,7 +164,7 @@ impl<'a> Damage<'a> {
 
     /// The keys that this one has given data to or taken data from since the start, unless that was undone.
     pub(super) fn partners(&self, name: &Name) -> Vec<&Name> {
-        // Older movers undo one half of a move. The other half then stands alone.
+        // Older movers undo only one half of a move. The other half then counts as independent.
         let is_mutual = |other: &Name| {
             let reverse = self.links.get(&(other.clone(), name.clone()));
             reverse.is_none_or(Changes::current)
@@ -182,7 +184,7 @@ impl<'a> Damage<'a> {
             b"flushall" => self.flush(None, write.start),
             b"flushdb" => self.flush(Some(write.database.context(UNKNOWN)?), write.start),
             b"swapdb" => self.swap(number(1)?, number(2)?, write.start),
-            // A read, which is replicated because it caches its result in the key.
+            // `PFCOUNT` is a read, and is replicated only because it caches its result in the key.
             b"pfcount" => {}
             _ if write.keys.is_empty() => self.keyless += u64::from(self.is_in_period),
             _ => self.write_keys(write, time)?,
@@ -270,7 +272,7 @@ impl<'a> Damage<'a> {
             && let Some((previous, other)) = self.last_in_unit.replace((unit, name.clone()))
             && previous == unit
         {
-            // That undo may have reversed a move from before the start, which is a move too.
+            // That undo may have reversed a move from before the start, which itself counts as a move.
             self.link(name, &other, write.start);
         }
     }
@@ -299,7 +301,7 @@ impl<'a> Damage<'a> {
         }
     }
 
-    /// `SWAPDB` moves data between the two keys of each name.
+    /// Records a `SWAPDB`, which moves data between the keys of the same name in the two databases.
     fn swap(&mut self, one: u32, two: u32, offset: u64) {
         if one == two {
             return;

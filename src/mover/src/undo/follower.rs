@@ -1,4 +1,6 @@
-//! Feeds every write since the start of the period to [`Damage`]: first from the archive, then from the master itself.
+//! Feeds every write since the start of an undo's period to [`Damage`]: first from the archive, then from the master itself.
+//!
+//! It also paces a large repair, so that the archiver keeps up with it.
 
 use std::time::{Duration, Instant};
 
@@ -20,10 +22,11 @@ use crate::session::Session;
 use crate::shard::{is_shard, own_slots};
 use crate::store::Store;
 
-/// Longer than the archiver's longest interval.
+/// How long to wait for the archive to catch up. It exceeds the archiver's longest interval.
 const ARCHIVE_WAIT_MAX: Duration = Duration::from_secs(90);
 const ARCHIVE_POLL: Duration = Duration::from_millis(100);
-/// Several full segments, which the archiver stores without waiting for its interval.
+/// The minimum amount to write between two waits for the archiver. It spans several full segments, which the archiver
+/// stores without waiting for its interval.
 const STRETCH_BYTES_MIN: u64 = 16 << 20;
 const ATTACH_ATTEMPTS: u32 = 5;
 pub(super) const GAP: &str = "the archive has a gap since then, so it cannot show which keys were written. \
@@ -45,7 +48,7 @@ pub(super) async fn current_archive<'a>(
     session: &mut Session,
 ) -> Result<Archive<'a>> {
     let mut present = position_of(&master.info("replication").await?)?;
-    // The archiver stores heartbeats only once a minute, but a message at its next interval.
+    // The archiver stores heartbeats only once a minute, but stores any other command at its next interval.
     if is_shard(&master.info("cluster").await?) {
         // A time is recoverable only once every archive has something later.
         present.offset += u64::from(write_marker(master).await?);
@@ -115,7 +118,7 @@ impl<'a> Pacer<'a> {
         })
     }
 
-    /// Call this after each transaction.
+    /// Waits for the archiver if the repair is too far ahead of it. Call this after each transaction.
     pub(super) async fn pace(
         &mut self,
         master: &mut Connection,
@@ -144,7 +147,7 @@ pub(super) struct Follower<'a> {
 }
 
 impl<'a> Follower<'a> {
-    /// `database` is the one that the stream has selected at the start of the period.
+    /// Starts at the beginning of the period, where the stream has selected `database`.
     pub(super) fn new(scratch: Connection, database: u32, damage: Damage<'a>) -> Self {
         let mut decoder = Decoder::new(scratch);
         decoder.seek(damage.start.offset, Some(database));

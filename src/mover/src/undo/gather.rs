@@ -25,7 +25,8 @@ struct Source {
     target: Target,
 }
 
-/// The scratch server has exactly the shard's keys. Its functions and the status are those of the main source.
+/// Starts a scratch server with exactly the shard's keys. Its functions, and the returned status, come from the stored
+/// shard that has the most of its slots.
 pub(super) async fn load(
     rollback: &Rollback,
     shard: &LiveShard,
@@ -94,7 +95,7 @@ async fn all_sources(
     sources.collect()
 }
 
-/// The target that selects `set` whatever is stored later.
+/// A target that selects `set` regardless of what is stored later.
 fn exact(target: &Target, parts: &[Part], set: &[State<'_>]) -> Target {
     let found = match target {
         Target::Backup(_) | Target::LatestBackup => {

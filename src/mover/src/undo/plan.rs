@@ -1,4 +1,5 @@
-//! Decides what an undo does with each key. Keys between which data has moved form a *unit*, which is repaired whole or kept.
+//! Decides what an undo does with each key. Keys between which data has moved form a *unit*, which is either repaired or
+//! kept as a whole.
 
 use std::collections::HashSet;
 use std::num::NonZeroUsize;
@@ -19,7 +20,7 @@ const UNSELECTED_IN_TRANSACTION: &str = "A script or transaction also wrote keys
 /// The keys to write: deletions, which free memory, then single keys, then units.
 pub(super) type Work = [Vec<Item>; 3];
 
-/// Counts keys by action, and sends the first of each to the plugin.
+/// Counts keys by action, and sends the plugin the keys of each action up to a limit.
 pub(super) struct Listing {
     pub(super) counts: Counts,
     limit: u64,

@@ -1,7 +1,7 @@
 //! Replaces all data of the running group with a stored state, for `kubectl pipeline restore --in-place`.
 //!
-//! Nothing is flushed, so a key that exists in both states is never missing, and `--before-flush` means the same when an
-//! interrupted rollback is repeated.
+//! It overwrites and deletes single keys, and never flushes. A key that exists in both states is therefore never missing,
+//! and `--before-flush` selects the same flush when an interrupted rollback is repeated.
 
 use std::path::Path;
 

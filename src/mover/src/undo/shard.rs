@@ -1,4 +1,6 @@
-//! Keeps an undo or a rollback on one shard from missing keys that a resharding moves, and relates it to the other shards.
+//! The checks that keep an undo or a rollback of one shard from missing keys that a resharding moves.
+//!
+//! It also converts a position in another shard's archive to a time, so that all shards undo the same period.
 
 use anyhow::{Result, bail, ensure};
 use jiff::Timestamp;
@@ -49,7 +51,7 @@ pub(super) async fn check_unmoved(live: &Live, shard: Option<&LiveShard>) -> Res
     Ok(())
 }
 
-/// Explains a redirection.
+/// Adds an explanation to a `MOVED` error.
 pub(crate) fn explain(error: anyhow::Error) -> anyhow::Error {
     if error.root_cause().to_string().contains("replied: MOVED ") {
         error.context("the server has lost a slot in a failover or a resharding")

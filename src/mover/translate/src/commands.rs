@@ -1,9 +1,9 @@
 //! Translates a replication stream. The last byte of a command is released only after the command has been checked.
 //!
-//! A server counts the bytes that it receives as its replication offset. An aligned translation therefore gives each
-//! command its original length, and the server has the source's offset after every command. Nothing has to be remembered
-//! to resume the stream or to compare offsets. The padding is empty lines, which a server skips. They precede the command,
-//! because the server counts them only with the next command that it applies.
+//! A server counts the bytes that it receives as its replication offset. An *aligned* translation therefore pads each
+//! command to its original length, so the server has the source's offset after every command. No state is needed to resume
+//! the stream or to compare offsets. The padding is empty lines, which a server skips. They precede the command, because
+//! the server counts them only with the next command that it applies.
 
 use std::iter;
 
@@ -48,8 +48,8 @@ pub struct Commands {
 }
 
 impl Commands {
-    /// Keeps the offsets, and refuses a command whose translation is longer. The server must have loaded a
-    /// [`Snapshot::transfer`](crate::Snapshot::transfer).
+    /// A translator that keeps the offsets, and refuses a command whose translation is longer. The server must have loaded
+    /// a [`Snapshot::transfer`](crate::Snapshot::transfer).
     #[must_use]
     pub fn aligned(valkey: Valkey) -> Self {
         Self {
@@ -59,7 +59,7 @@ impl Commands {
         }
     }
 
-    /// Changes the offsets, and loads the function library when a command needs it.
+    /// A translator that may change the offsets, and loads the function library when a command needs it.
     #[must_use]
     pub fn unaligned(valkey: Valkey) -> Self {
         Self {
@@ -141,7 +141,7 @@ impl Commands {
         Ok(())
     }
 
-    /// The first words of the last command. A long one is cut off.
+    /// The first words of the last command. Long words are truncated.
     fn head(&self) -> &[Vec<u8>] {
         &self.head.0[..self.parser.count().min(HEAD_WORDS)]
     }

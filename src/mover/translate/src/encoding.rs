@@ -1,4 +1,4 @@
-//! The lengths and strings of an RDB file.
+//! Reads and writes the length and string encodings of the RDB format, including LZF compression.
 
 use crate::error::Error;
 

@@ -125,7 +125,8 @@ impl Entries {
         }
     }
 
-    /// Returns whether to copy the bytes that it consumed. Changes nothing if the input is short.
+    /// Reads one field, and returns whether the bytes that it consumed are copied to the output. Changes nothing if the
+    /// input is incomplete.
     fn read(
         &mut self,
         field: Field,
@@ -215,7 +216,7 @@ impl Entries {
         Ok(adapted == original)
     }
 
-    /// Zero means no deadline, so the distance is stored plus one.
+    /// Converts a relative field deadline to an absolute one. Zero means no deadline, so the distance is stored plus one.
     fn absolute(&self, relative: u64) -> Result<i64, Halt> {
         let Some(distance) = relative.checked_sub(1) else {
             return Ok(NO_DEADLINE);
@@ -269,7 +270,7 @@ fn whole(text: Text, input: &mut &[u8]) -> Result<Vec<u8>, Halt> {
     }
 }
 
-/// An ID has nine letters of six bits, and then a version of ten.
+/// Decodes a module's name from its ID, which has nine letters of six bits each and then a ten-bit version.
 fn module_name(id: u64) -> String {
     let letter = |index| char::from(MODULE_NAME_LETTERS[size((id >> (58 - 6 * index)) & 63)]);
     (0..9_u32).map(letter).collect()

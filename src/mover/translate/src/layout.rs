@@ -1,4 +1,6 @@
-//! What follows each opcode and type in an RDB file of Redis, and what becomes of it in Valkey's.
+//! Describes the fields that follow each opcode and type in an RDB file, and how each is translated from Redis to Valkey.
+//!
+//! The translator and the key walker both follow these tables.
 
 use self::Field::{
     Bytes, Database, Deadline, Dropped, EmptyModuleValues, ExpiringListpack, Group, Key, Length,
@@ -11,7 +13,7 @@ pub(crate) const SELECT_DATABASE: u8 = 254;
 pub(crate) const FUNCTION_LIBRARY: u8 = 245;
 /// Valkey's hash with field deadlines.
 const EXPIRING_HASH: u8 = 22;
-/// The newest stream that both servers have.
+/// The newest stream type that both Redis and Valkey have.
 const STREAM: u8 = 21;
 
 /// A part of an entry. It is copied unless stated otherwise.
@@ -40,16 +42,16 @@ pub(crate) enum Field {
     Deadline,
     /// A listpack of fields, values and deadlines.
     ExpiringListpack,
-    /// Makes the module the owner in an error.
+    /// A module's ID, which lets an error name the module.
     ModuleId,
     ModuleValues,
     /// The values of a key with a module's type. Refused.
     ModuleType,
-    /// Refused unless all values are zero, as in a module that saves a count of nothing.
+    /// A module's global data. Refused unless all values are zero, as when a module saves an empty count.
     EmptyModuleValues,
-    /// A list, which is refused with this predicate unless it is empty. Dropped.
+    /// A list that must be empty, and is dropped. Otherwise it is refused with this text, which follows the key in the message.
     Nothing(&'static [Self], &'static str),
-    /// Ends the translation with this predicate. The rest of the entry is not described.
+    /// Ends the translation with this text, which follows the key in the message. The rest of the entry is not described.
     Refused(&'static str),
 }
 
@@ -149,7 +151,7 @@ const fn fields(code: u8) -> &'static [Field] {
         // The size of a hash slot, which only speeds up loading.
         244 => &[Dropped(&[Length, TWO_LENGTHS])],
         FUNCTION_LIBRARY => &[Text],
-        // The first two numbers say when the module loads its data.
+        // The first two numbers specify when the module loads its data.
         247 => &[Dropped(&[ModuleId, TWO_LENGTHS, EmptyModuleValues])],
         248 => &[Length],
         249 => &[Bytes(1)],

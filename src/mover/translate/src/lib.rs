@@ -1,11 +1,11 @@
 //! Translates the RDB files and replication streams of Redis 7.4 and later for Valkey 9. Does no I/O.
 //!
 //! Data is either translated to an exact equivalent or refused with an [`Error`] that names its key. After an error, the
-//! output ends with an unfinished file or command at most, which no server applies, and the translator must be dropped.
+//! output ends at most with an unfinished file or command, which no server applies, and the translator must be dropped.
 //!
 //! Input can be split anywhere. No more than [`HELD_BYTES_MAX`] of it is held back.
 //!
-//! The rest of the mover reads both formats with this crate too, through [`resp`], [`other_database`] and a walk over all keys.
+//! The rest of the mover also parses both formats with this crate, through [`resp`], [`other_database`] and a walk over all keys.
 
 mod commands;
 mod encoding;
@@ -25,5 +25,5 @@ pub use self::{
     commands::Commands, error::Error, listpack::Valkey, snapshot::Snapshot, walk::other_database,
 };
 
-/// The largest command or listpack that can be rewritten. What needs no change can be of any size.
+/// The largest command or listpack that can be rewritten. Data that needs no change can be of any size.
 pub const HELD_BYTES_MAX: usize = 8 << 20;

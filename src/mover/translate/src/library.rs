@@ -1,7 +1,7 @@
-//! The Valkey function that runs the commands whose effect depends on the data.
+//! The Lua function library with which Valkey emulates the Redis commands whose effect depends on the data.
 //!
-//! So that a call fits into the command that it replaces, the function's name is short and all its arguments are packed
-//! into one word.
+//! A call must fit into the bytes of the command that it replaces, so the function's name is short and all its arguments
+//! are packed into one word.
 
 use crate::resp::encode;
 
@@ -19,7 +19,8 @@ pub(crate) fn deletion() -> Vec<u8> {
     encode(&[b"FUNCTION", b"DELETE", NAME])
 }
 
-/// `operation` is a letter in the library's table. Each argument follows its length, which has seven bits to a byte.
+/// Encodes a call of the function. `operation` is a letter in the library's table. Each argument follows its length, a
+/// varint with seven bits per byte.
 pub(crate) fn call(operation: u8, arguments: &[&[u8]]) -> Vec<u8> {
     let mut packed = vec![operation];
     for argument in arguments {

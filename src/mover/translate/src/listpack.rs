@@ -1,4 +1,4 @@
-//! Listpacks, in which the servers store small collections and the entries of streams.
+//! Parses and rewrites listpacks, in which the servers store small collections and the entries of streams.
 
 use std::borrow::Cow;
 
@@ -8,7 +8,7 @@ const HEADER_BYTES: usize = 6;
 const END: u8 = 0xff;
 /// The smallest element whose back length has two forms.
 pub(crate) const AMBIGUOUS_BYTES_MIN: u64 = (1 << 14) - 1;
-/// Valkey's deadline of a hash field that has none.
+/// The deadline that Valkey stores for a hash field without a TTL.
 pub(crate) const NO_DEADLINE: i64 = -1;
 
 /// The server that loads the translation.

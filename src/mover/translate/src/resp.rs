@@ -1,4 +1,4 @@
-//! Commands in RESP, as a replication stream has them.
+//! Encodes and incrementally parses RESP commands, as they appear in a replication stream.
 
 use std::fmt;
 
@@ -154,7 +154,7 @@ impl Parser {
         self.count
     }
 
-    /// Whether no command has begun without ending.
+    /// Whether the parser is between two commands.
     #[must_use]
     pub fn is_between_commands(&self) -> bool {
         self.state == State::Count && self.line.is_empty()

@@ -122,7 +122,7 @@ fn set(start: &[&[u8]], options: &[&[u8]]) -> Rewrite {
     Rewrite::Plain(encode(&kept))
 }
 
-/// Valkey has `MSETEX` only since 9.1.
+/// Translates `MSETEX`, which Valkey has only since 9.1.
 fn set_several(count: &[u8], rest: &[&[u8]]) -> Result<Rewrite, Error> {
     let (pairs, options) = number::<usize>(count)
         .and_then(|count| rest.split_at_checked(count.checked_mul(2)?))
@@ -174,7 +174,7 @@ fn fields(words: &[impl AsRef<[u8]>], width: usize) -> Option<(usize, usize)> {
     Some((start, count.checked_mul(width)?.checked_add(start + 2)?))
 }
 
-/// Redis also accepts options after the fields.
+/// Moves `FIELDS` and its list to the end of the command. Redis also accepts options after them, but Valkey does not.
 fn with_fields_last(words: &[&[u8]], width: usize) -> Result<Rewrite, Error> {
     let (start, end) = fields(words, width).ok_or_else(unknown_form)?;
     let mut words = words.to_vec();

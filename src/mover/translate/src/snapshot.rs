@@ -40,7 +40,7 @@ pub struct Snapshot {
 }
 
 impl Snapshot {
-    /// For a stored file, which [`Commands::unaligned`](crate::Commands::unaligned) may follow.
+    /// A translator for a stored file, which [`Commands::unaligned`](crate::Commands::unaligned) may follow.
     #[must_use]
     pub fn file(valkey: Valkey) -> Self {
         Self {
@@ -55,8 +55,8 @@ impl Snapshot {
         }
     }
 
-    /// For a full sync that the master announced as `$LENGTH` or `$EOF:MARK`. The result has the function library that
-    /// [`Commands::aligned`](crate::Commands::aligned) calls.
+    /// A translator for a full sync that the master announced as `$LENGTH` or `$EOF:MARK`. The result has the function
+    /// library that [`Commands::aligned`](crate::Commands::aligned) calls.
     ///
     /// # Errors
     /// When `announcement` has neither form.
@@ -107,10 +107,10 @@ impl Snapshot {
         Ok(false)
     }
 
-    /// Call this when the input has ended.
+    /// Checks that the file is complete. Call this when the input has ended.
     ///
     /// # Errors
-    /// When the file has not.
+    /// When the file is truncated.
     pub fn finish(&self) -> Result<(), Error> {
         (self.stage == Stage::Done).then_some(()).ok_or(TRUNCATED)
     }

@@ -54,7 +54,8 @@ pub trait Visitor {
     /// The key is complete.
     fn end(&mut self, _key: &Key) {}
 
-    /// The walk ends at an entry whose length is unknown, which this clause describes. Returns whether the keys so far are of use.
+    /// Called when the walk stops at an entry with an unknown layout, which `_why` describes. Returns whether the keys so
+    /// far are an acceptable result.
     fn accepts_part(&mut self, _why: &str) -> bool {
         false
     }
@@ -62,14 +63,15 @@ pub trait Visitor {
 
 impl Visitor for () {}
 
-/// The first database other than 0. `None` also if the file is damaged or has an unknown type, which its server must judge.
+/// The first database other than 0 in a file. Also returns `None` if the file is damaged or has an unknown type, and leaves
+/// that error to the server.
 pub fn other_database(file: impl BufRead) -> Option<u64> {
     let mut reader = Reader::open(file, ())?;
     while reader.key.database == 0 && reader.entry()? {}
     Some(reader.key.database).filter(|number| *number > 0)
 }
 
-/// Shows every key to `visitor`. The caller verifies the checksum.
+/// Passes every key to `visitor`. The caller verifies the checksum.
 ///
 /// # Errors
 /// Why the rest of the file cannot be read, as a clause that may name a key.
@@ -162,7 +164,7 @@ impl<R: BufRead, V: Visitor> Reader<R, V> {
         Some(true)
     }
 
-    /// Shows the visitor a key, whose name and value `read` consumes.
+    /// Passes a key to the visitor. `read` consumes its name and value.
     fn value(&mut self, code: u8, read: impl FnOnce(&mut Self) -> Option<()>) -> Option<()> {
         self.visitor.begin(code);
         read(self)?;

@@ -1,4 +1,5 @@
-//! Copies the replication stream of Redis 7.4 or later to a Valkey server. The offsets stay those of the source.
+//! Translates the replication stream of Redis 7.4 or later for a Valkey server while relaying it. The offsets stay those of
+//! the source.
 
 use std::convert::Infallible;
 use std::time::Duration;
@@ -24,7 +25,7 @@ pub(super) struct Translation {
 }
 
 impl Translation {
-    /// `None` if a server with this `REPLCONF version` gets the source's stream as it is.
+    /// Returns `None` if a server with this `REPLCONF version` needs no translation of the source's stream.
     pub(super) fn new(version: Option<&str>, source: &Info) -> Option<Self> {
         // Valkey reports itself as Redis 7.2 here.
         let written = RdbFormat::of_release(false, source.get("redis_version")?);
@@ -79,7 +80,7 @@ impl Relay<'_> {
     }
 }
 
-/// Returns the number of bytes sent.
+/// Sends and clears `output`, and returns the number of bytes sent.
 async fn flush(
     server: &mut (impl AsyncWrite + Unpin),
     output: &mut Vec<u8>,

@@ -1,4 +1,4 @@
-//! Sends a snapshot of Redis 7.4 or later to a Valkey server.
+//! Translates a snapshot of Redis 7.4 or later while sending it to a Valkey server.
 
 use pipeline_mover_api::{Cause, Failure};
 use pipeline_mover_translate::{self as translate, Snapshot, Valkey};
@@ -45,7 +45,7 @@ impl Feed<'_> {
     }
 }
 
-/// `key` is that of the stored object.
+/// Converts a translation error in the stored object `key`.
 pub(super) fn failure(key: &str, error: translate::Error) -> Failure {
     match error {
         translate::Error::Damaged(why) => damaged(key, why),

@@ -1,4 +1,4 @@
-//! The stream commands and options that Redis added in 8.2 and later.
+//! Translates the stream commands and options that Redis added in 8.2 and later.
 
 use super::{Rewrite, is, is_any, limited_call, refusal, unknown_form};
 use crate::error::Error;
@@ -80,7 +80,7 @@ pub(super) fn add_or_trim(words: &[&[u8]], adds: bool) -> Result<Rewrite, Error>
         let kept = [&words[..policy], &words[policy + 1..]].concat();
         return Ok(Rewrite::Plain(encode(&kept)));
     };
-    // Where such trimming stops depends on the stream's internal nodes, which no command shows.
+    // Where such trimming stops depends on the stream's internal nodes, which no command exposes.
     if is(words[policy], "ACKED") {
         return Err(refusal("Valkey cannot trim with ACKED"));
     }
