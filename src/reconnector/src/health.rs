@@ -18,7 +18,7 @@ pub(crate) struct Health {
     /// Why connections cannot be aborted on this node.
     problem: Mutex<Option<String>>,
     pub(crate) aborted: Counter,
-    /// The kubectl plugin reads it.
+    /// Whether the last check traced a connection through a Service. The kubectl plugin reads this gauge.
     pub(crate) traced: Gauge,
     ready: Gauge,
     registry: Registry,

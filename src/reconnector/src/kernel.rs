@@ -1,4 +1,4 @@
-//! What the reconnector asks of the Linux kernel, and the proof that this kernel and these privileges provide it.
+//! The Linux kernel facilities that the reconnector uses, and a self-test that this kernel and these privileges provide them.
 
 pub(crate) mod conntrack;
 pub(crate) mod namespace;
@@ -16,7 +16,7 @@ use socket2::{Domain, Socket, Type};
 
 use self::namespace::Namespace;
 
-/// Uses each facility once. An error names what is missing.
+/// Uses each facility once. An error names the missing capability or kernel option.
 pub(crate) fn prove() -> Result<()> {
     Namespace::of_node()?
         .run(|| Ok(()))

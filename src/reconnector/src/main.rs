@@ -1,8 +1,9 @@
-//! `pipeline-reconnector` runs on every node, and aborts the connections that lead from there to a lost pod of a Pipeline.
+//! `pipeline-reconnector` runs on every node, and aborts that node's connections to a lost pod of a Pipeline.
 //!
-//! A lost node closes no connection, so a client without timeouts waits for about 15 minutes. After the abort, it reconnects as it
-//! does after a crash. The API server only names the pods to examine ([`pods`]). The decision rests on a probe from the client's own
-//! network namespace ([`sweep`]), so a wrong or forged label aborts no working connection.
+//! A lost node closes no connection, so a client without timeouts waits for about 15 minutes. After the abort, the client
+//! reconnects as it does after a crash. The API server's data only selects the pods to examine ([`pods`]). The decision
+//! depends on a probe from the client's own network namespace ([`sweep`]), so a wrong or forged label aborts no working
+//! connection.
 
 mod health;
 mod kernel;
@@ -37,7 +38,7 @@ use tracing_subscriber::EnvFilter;
 use self::{health::Health, watch::Watch, worker::Worker};
 
 const HTTP_TIMEOUT: Duration = Duration::from_secs(5);
-/// A new connection can go to an API server on the lost node.
+/// The timeout for connecting to the API server. It is short, because a new connection can go to an API server on the lost node.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 /// Ends a list that the API server has stopped answering.
 const READ_TIMEOUT: Duration = Duration::from_secs(18);

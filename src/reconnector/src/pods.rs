@@ -1,6 +1,7 @@
-//! Decides which data pods and Dukes may be lost, from what the API server reports. Pure.
+//! Decides which data pods and Dukes may be lost, from what the API server reports. No I/O.
 //!
-//! Addresses come from the pod's status, which its kubelet writes. A suspicion only starts an examination.
+//! Addresses come from the pod's status, which its kubelet writes. A suspected pod is only probed: suspicion alone aborts
+//! no connection.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -45,10 +46,11 @@ struct Condition {
     status: String,
 }
 
-/// The signs that a pod may be lost. Each change between them is worth a new examination.
+/// The signs that a pod may be lost. Any change in them triggers a new sweep.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 struct Signs {
-    /// The operator sets this role when the Dukes lose a pod, long before Kubernetes notices.
+    /// The pod has the role label `out-of-sync`, which the operator sets when the Dukes lose contact with it, long before
+    /// Kubernetes notices.
     is_out_of_sync: bool,
     is_unready: bool,
     is_terminating: bool,
@@ -61,7 +63,7 @@ struct Record {
     /// `NAMESPACE/NAME`.
     name: String,
     node: String,
-    /// Any change of a suspected pod's role can follow a failover.
+    /// The pod's role label. A change of a suspected pod's role may follow a failover, so it also triggers a sweep.
     role: Option<String>,
     addresses: Vec<IpAddr>,
     signs: Signs,
@@ -86,8 +88,8 @@ pub(crate) struct Suspect {
 #[derive(Debug, Default)]
 pub(crate) struct Targets {
     pub(crate) suspects: BTreeMap<IpAddr, Suspect>,
-    /// The addresses of all data pods and Dukes. Their connections are left alone, because Dukes and agents draw conclusions
-    /// from the way in which a connection ends.
+    /// The addresses of all data pods and Dukes. Connections from them are left alone, because Dukes and agents interpret
+    /// how a connection ends.
     pub(crate) members: BTreeSet<IpAddr>,
 }
 

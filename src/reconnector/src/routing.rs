@@ -1,8 +1,9 @@
-//! Finds out whether the node's connection tracking table names the pod behind a connection to a Service.
+//! Checks whether the node's connection tracking table shows which pod is behind a connection to a Service.
 //!
-//! kube-proxy records each connection there, and a network plugin that translates each packet in eBPF does not. Such a plugin can
-//! leave the node's own connections to kube-proxy, so only the sockets of pods are evidence. Socket load balancing gives a socket
-//! the server's own address, and so leaves no evidence either way.
+//! Without that, the reconnector cannot abort such connections. kube-proxy records each connection there, but a network
+//! plugin that translates each packet in eBPF does not. Such a plugin can leave the node's own connections to kube-proxy,
+//! so only the sockets of pods are evidence. Socket load balancing gives a socket the server's own address, and so leaves
+//! no evidence either way.
 
 use std::{
     collections::BTreeSet,
@@ -67,7 +68,7 @@ pub(crate) fn check(
     Ok(judge(&connections, &table, api, members))
 }
 
-/// `connections` has the local and the dialled address of each socket.
+/// Classifies the routing. `connections` has the local and the dialled address of each socket.
 fn judge(
     connections: &[(SocketAddr, SocketAddr)],
     table: &Translations,

@@ -1,8 +1,9 @@
-//! Decides when to sweep again. Pure.
+//! Decides when to sweep the node again: very often just after an abort, and with growing pauses as a suspicion ages. No I/O.
 
 use std::time::{Duration, Instant};
 
-/// kube-proxy may need a second to stop using a lost pod, so a client that reconnects can reach it again.
+/// How long after a suspicion sweeps repeat rapidly, if one aborted a connection. kube-proxy may need a second to stop
+/// using a lost pod, so a client that reconnects can reach it again.
 const FOLLOW_UP: Duration = Duration::from_secs(3);
 const FOLLOW_UP_PAUSE: Duration = Duration::from_millis(20);
 const PAUSE_MIN: Duration = Duration::from_millis(250);

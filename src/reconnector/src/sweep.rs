@@ -1,9 +1,10 @@
-//! Finds the connections that lead to a suspected pod, and aborts those that are dead.
+//! Finds the connections to suspected pods, and aborts those that are dead.
 //!
-//! A connection is dead if three attempts to connect to its pod get no answer, and it receives nothing meanwhile. The attempts come
-//! from the client's network namespace, so NetworkPolicies treat them as the client's. They go to the pod's metrics port first: a
-//! blocked server accepts no connection, and the kernel drops attempts once its queue is full. The connection's own port follows, in
-//! case a policy closes the other. A refusal counts as an answer only there.
+//! A connection is dead if three attempts to connect to its pod get no answer, and it receives nothing meanwhile. The
+//! attempts come from the client's network namespace, so NetworkPolicies treat them as the client's. They go to the pod's
+//! metrics port first, because a blocked server accepts no connection, and the kernel drops attempts once its queue is
+//! full. Later attempts also use the connection's own port, in case a policy closes the metrics port. A refusal counts as
+//! an answer only on the connection's own port.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -52,7 +53,7 @@ struct Examination<'a> {
     probe: Probe,
 }
 
-/// Returns the number of connections that it aborted.
+/// Probes the suspected pods from each namespace, and returns the number of connections that it aborted.
 pub(crate) fn sweep(namespaces: &[Namespace], targets: &Targets) -> Result<u64> {
     let translations = conntrack::select(|_, server| is_suspected(server, targets))
         .context("reading the connection tracking table")?;
@@ -109,7 +110,7 @@ fn suspected_server(
     }
     let is_due = match targets.suspects.get(&server.ip())?.ended {
         None => connection.silence.is_none_or(|it| it >= SILENCE_MIN),
-        // Only a connection that last heard from the address before the pod ended cannot lead to the address's next owner.
+        // A connection that received anything after the pod ended may lead to the address's next owner, so leave it alone.
         Some(ended) => connection.silence > Some(now.duration_since(ended).max(SILENCE_MIN)),
     };
     is_due.then_some(server)
@@ -135,7 +136,7 @@ fn keep_unanswered(examinations: &mut Vec<Examination<'_>>) -> Result<()> {
     Ok(())
 }
 
-/// Where an attempt goes.
+/// The addresses that one attempt connects to: the metrics port and, after the first attempt, the server's port.
 fn probed(server: SocketAddr, attempt: u32) -> impl Iterator<Item = SocketAddr> {
     let is_duke = server.port() == DUKE_PORT;
     let metrics = SocketAddr::new(

@@ -1,4 +1,6 @@
-//! Keeps the table of data pods and Dukes current, in one namespace or in all.
+//! Watches the data pods and Dukes, in one namespace or in all, and wakes the worker when one becomes suspected.
+//!
+//! After repeated watch errors it marks its table as outdated, so that no sweep uses an address that another pod may have by now.
 
 use std::{
     collections::BTreeSet,
@@ -22,13 +24,14 @@ use crate::pods::{Pod, Pods};
 
 /// Small pages keep the memory of a list small.
 const PAGE_SIZE: u32 = 25;
-/// The lost node may have run the API server of this watch. The watcher reconnects soon after a request should have ended.
+/// The timeout of a watch request. It is short, because the lost node may have run this watch's API server, and the watcher
+/// reconnects only after a request should have ended.
 const REQUEST_SECONDS: u32 = 10;
 const PAUSE_MIN: Duration = Duration::from_millis(250);
 const PAUSE_MAX: Duration = Duration::from_secs(16);
-/// After so many errors in a row, the table may be outdated.
+/// After this many errors in a row, the table may be outdated.
 const ERRORS_MAX: u32 = 3;
-/// The watcher resumes without an event, so only the absence of errors for this long shows that it has.
+/// The watcher resumes without an event, so it counts as recovered after this long without an error.
 const RECOVERY: Duration = Duration::from_secs(20);
 
 #[derive(Debug)]
@@ -115,7 +118,7 @@ impl Watch {
                 is_news |= self.state().problem.take().is_some();
             }
             if is_news {
-                // A full channel already holds a call to wake up.
+                // If the channel is full, a wake-up is already pending.
                 wake.try_send(()).unwrap_or_default();
             }
         }

@@ -1,4 +1,4 @@
-//! The thread that checks the node, and sweeps it while a pod is suspected.
+//! The thread that runs the node's self-test and routing check, and sweeps its connections while a pod is suspected.
 
 use std::{
     io::ErrorKind,
@@ -74,7 +74,7 @@ impl Worker {
         }
     }
 
-    /// Works once and reports the outcome. Returns the pause until the next round.
+    /// Runs one round and reports the outcome. Returns the pause until the next round.
     fn round(&self, progress: &mut Progress) -> Duration {
         let outcome = self.work(progress);
         let pause = *outcome.as_ref().unwrap_or(&RETRY_PAUSE);
@@ -107,7 +107,7 @@ impl Worker {
             self.health.aborted.inc_by(aborted);
             pause = progress.schedule.pause(aborted > 0, Instant::now());
         }
-        // The check follows the sweep, so that its failure prevents no abort.
+        // The check runs after the sweep, so that its failure cannot prevent an abort.
         let period = match progress.routing {
             Routing::Unconfirmed => UNCONFIRMED_PAUSE,
             Routing::Traced | Routing::Hidden => ROUTING_CHECK_PAUSE,

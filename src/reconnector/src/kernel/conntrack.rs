@@ -11,10 +11,10 @@ use netlink_sys::protocols::NETLINK_NETFILTER;
 
 use super::netlink;
 
-/// The server of each connection, by the client's address and the address that it dialled.
+/// The actual server of each connection, keyed by the client's address and the address that it dialled.
 pub(crate) type Translations = BTreeMap<(SocketAddr, SocketAddr), SocketAddr>;
 
-/// The TCP connections that are relevant by the address that the client dialled and by their server.
+/// The tracked TCP connections for which `is_relevant(dialled, server)` holds.
 pub(crate) fn select(
     is_relevant: impl Fn(SocketAddr, SocketAddr) -> bool,
 ) -> io::Result<Translations> {

@@ -12,7 +12,7 @@ use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 /// The namespace of the main thread, which never leaves the node's.
 const OF_NODE: &str = "/proc/self/ns/net";
 
-/// Keeps the namespace alive, so it is held for one sweep only.
+/// An open network namespace. The handle keeps the namespace alive, so it is held for one sweep only.
 #[derive(Debug)]
 pub(crate) struct Namespace(File);
 

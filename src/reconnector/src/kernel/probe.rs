@@ -1,11 +1,11 @@
-//! Finds out whether a server's node still answers attempts to connect. It sends no data.
+//! Checks whether a pod's node still answers TCP connection attempts. The probe sends no data.
 
 use std::{io, net::SocketAddr};
 
 use rustix::io::Errno;
 use socket2::{Domain, Socket, Type};
 
-/// Attempts that run at the same time. They end when the probe is dropped.
+/// Concurrent connection attempts to one pod. They are closed when the probe is dropped.
 #[derive(Debug)]
 pub(crate) struct Probe {
     /// The port that the client is connected to.
@@ -53,13 +53,14 @@ impl Probe {
         !self.may_be_alive
     }
 
-    /// The client's own node may refuse any other port, because kube-router rejects what an egress policy denies.
+    /// Whether a failed attempt shows that the node is alive. That counts only on the client's port: the client's own node
+    /// may refuse any other, because kube-router rejects what an egress policy denies.
     fn is_answer(&self, error: &io::Error, port: u16) -> bool {
         port == self.port && !is_unreachable(error)
     }
 }
 
-/// A router reports this when it has lost its route to the node.
+/// Whether this is the error that a router reports when it has lost its route to the node.
 fn is_unreachable(error: &io::Error) -> bool {
     use io::ErrorKind::{HostUnreachable, NetworkUnreachable};
     matches!(error.kind(), HostUnreachable | NetworkUnreachable)

@@ -20,11 +20,11 @@ const ROUND_TRIP_US: usize = 68;
 /// An established connection, or an attempt to connect.
 #[derive(Debug)]
 pub(crate) struct Connection {
-    /// An IPv4 address is never mapped into IPv6 here, although the sockets of a JVM do that.
+    /// The client's address. IPv4-mapped IPv6 addresses, which a JVM's sockets use, are converted to IPv4.
     pub(crate) local: SocketAddr,
     /// The address that the client dialled, which may be a Service's.
     pub(crate) peer: SocketAddr,
-    /// The time since the peer's last packet. An attempt to connect has none.
+    /// The time since the peer's last packet. `None` for a connection attempt.
     pub(crate) silence: Option<Duration>,
     pub(crate) round_trip: Duration,
     id: SocketId,
