@@ -241,23 +241,18 @@ async fn carry_out(
         ) = (None, None);
     }
     let from = old.members().map(|it| source::departing(it, &record));
+    let transfer = if is_promoted {
+        Transfer::None
+    } else {
+        Transfer::Replication
+    };
     let script = Script {
-        group: group.name(),
-        is_return: false,
-        transfer: if is_promoted {
-            Transfer::None
-        } else {
-            Transfer::Replication
-        },
         from: from.collect::<anyhow::Result<_>>()?,
         to: servers::receiving(cluster, &group).await?,
         services: services.iter().map(|it| json!(it)).collect(),
         probes: record.probes(group.view().spec.tls.is_some()),
-        bypasses: Vec::new(),
-        dukes: Vec::new(),
         changes: workloads::stop(&record.workloads, &record.old_pods(cluster).await?),
-        master_name: None,
-        client_login: Vec::new(),
+        ..Script::new(group.name(), transfer)
     };
     let outcome = Box::pin(job::run(cluster, &group, &old.pods(), &script)).await?;
     if record.switched(cluster).await? == 0 {

@@ -13,6 +13,7 @@ use kube::{
 };
 use serde_json::{Value, json};
 
+use super::inventory;
 use crate::{
     api::{label, mover::TASK},
     kubernetes::decode::Decode as _,
@@ -110,9 +111,8 @@ pub(super) async fn revoke(cluster: &Cluster, group: &Group) -> anyhow::Result<(
             .delete(&policy.name_any(), &DeleteParams::default())
             .await;
         // Kubernetes deletes those of the Job at the same time.
-        if !matches!(&deleted, Err(kube::Error::Api(status)) if status.is_not_found()) {
-            deleted.context("deleting a NetworkPolicy of the move")?;
-        }
+        inventory::ignore_missing(deleted.map(drop))
+            .context("deleting a NetworkPolicy of the move")?;
     }
     Ok(())
 }

@@ -26,6 +26,14 @@ pub(super) fn api(cluster: &Cluster, resource: &ApiResource) -> Api<DynamicObjec
     Api::namespaced_with(cluster.client.clone(), &cluster.namespace, resource)
 }
 
+/// Counts a change to an object that no longer exists as done.
+pub(super) fn ignore_missing(result: kube::Result<()>) -> kube::Result<()> {
+    match result {
+        Err(kube::Error::Api(status)) if status.is_not_found() => Ok(()),
+        other => other,
+    }
+}
+
 const fn kind(group: &Group) -> &'static str {
     if group.is_sharded() {
         "ShardedPipeline"

@@ -36,18 +36,9 @@ pub(super) async fn check(cluster: &Cluster, plan: &Plan) -> anyhow::Result<()> 
     let record = &plan.record;
     helm::check(cluster, record).await?;
     let script = Script {
-        group: plan.group.name(),
-        is_return: false,
-        transfer: Transfer::Replication,
-        from: Vec::new(),
-        to: Vec::new(),
         services: record.services.clone(),
-        probes: Vec::new(),
-        bypasses: Vec::new(),
-        dukes: Vec::new(),
         changes: workloads::stop(&record.workloads, &record.old_pods(cluster).await?),
-        master_name: None,
-        client_login: Vec::new(),
+        ..Script::new(plan.group.name(), Transfer::Replication)
     };
     Box::pin(job::check(cluster, &script)).await?;
     if !plan.record.has_created_group {

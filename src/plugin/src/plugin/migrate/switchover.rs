@@ -396,8 +396,6 @@ pub(super) async fn apply(cluster: &Cluster, change: &Change) -> anyhow::Result<
             api.delete(name, &parameters).await.map(drop)
         }
     };
-    match result {
-        Err(kube::Error::Api(status)) if status.is_not_found() => Ok(()),
-        other => other.with_context(|| format!("changing the {} {name}", change.kind)),
-    }
+    inventory::ignore_missing(result)
+        .with_context(|| format!("changing the {} {name}", change.kind))
 }

@@ -3,7 +3,7 @@
 //! After the switchover, the old pods start again and copy the group's data. No Service leads to them until a second
 //! switchover, so the group serves whatever goes wrong before that.
 
-use anyhow::{Context as _, anyhow, bail, ensure};
+use anyhow::{anyhow, bail, ensure};
 use kube::ResourceExt as _;
 use serde_json::json;
 use tokio::time::{sleep, timeout};
@@ -15,7 +15,7 @@ use super::{
     source::{self, Source},
     switchover::{
         self, job,
-        script::{Action, Change, Script, Server, Transfer},
+        script::{Action, Change, Script, Server, Transfer, epoch},
     },
     sync, workloads,
 };
@@ -151,16 +151,12 @@ async fn go_back(
     let (hints, mut settings) = (&arguments.choices.hints, topology::Settings::new());
     let started = restart::run(cluster, group, record, transfer, hints, &mut settings);
     let old = Box::pin(started).await?;
-    let (to, master_name) = topology::servers(&old, record, &settings)?;
+    let members: Vec<_> = old.members().collect();
+    let topology = topology::plan(&members, record, &settings, epoch())?;
     let old_pods = record.old_pods(cluster).await?;
-    let (services, bypasses) = if group.is_sharded() {
-        (record.services.clone(), Vec::new())
-    } else {
-        let members: Vec<_> = old.members().collect();
-        let mut all = members.iter().zip(&to);
-        let master = all.find(|it| it.1.role == Role::Master);
-        let (master, _) = master.context("no old server is running")?;
-        bypass::plan(record, &old_pods, &members, master)?
+    let (services, bypasses) = match topology.master.filter(|_| !group.is_sharded()) {
+        Some(master) => bypass::plan(record, &old_pods, &members, master)?,
+        None => (record.services.clone(), Vec::new()),
     };
     let mut from = servers::departing(cluster, group).await?;
     if transfer != Transfer::None {
@@ -176,7 +172,7 @@ async fn go_back(
         is_return: true,
         transfer,
         from,
-        to,
+        to: topology.servers,
         services,
         probes: record.probes(true),
         bypasses,
@@ -184,7 +180,7 @@ async fn go_back(
             .map(|it| delete("Pod", &it.name_any(), Some(1)))
             .collect(),
         changes: Box::pin(removal(cluster, group, record, transfer)).await?,
-        master_name,
+        master_name: topology.master_name,
         client_login: match transfer {
             Transfer::Keys => servers::client_login(cluster, group).await?,
             Transfer::Replication | Transfer::None => Vec::new(),

@@ -53,6 +53,26 @@ pub(in crate::plugin) struct Script {
     pub(in crate::plugin) client_login: Vec<String>,
 }
 
+impl Script {
+    /// A move into `group` that has no servers, Services or changes yet.
+    pub(in crate::plugin) const fn new(group: String, transfer: Transfer) -> Self {
+        Self {
+            group,
+            is_return: false,
+            transfer,
+            from: Vec::new(),
+            to: Vec::new(),
+            services: Vec::new(),
+            probes: Vec::new(),
+            bypasses: Vec::new(),
+            dukes: Vec::new(),
+            changes: Vec::new(),
+            master_name: None,
+            client_login: Vec::new(),
+        }
+    }
+}
+
 /// The Service of an old proxy, which a return first leads straight to the master.
 #[derive(Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]

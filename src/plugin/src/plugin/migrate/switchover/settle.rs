@@ -48,15 +48,15 @@ pub(super) async fn run(script: &Script, old: &mut Side<'_>, switched: Instant) 
 
 /// Waits until an address leads to the master. Gives up if the old Sentinels have failed over, which must stand.
 async fn reaches(old: &mut Side<'_>, master: &Server, address: &str, limit: Duration) -> bool {
-    let deadline = Instant::now() + limit;
-    while old.marks().await.is_ok() && !old.has_promoted_replica().await {
-        if Box::pin(side::connect(master, address)).await.is_ok() {
+    let mut is_reached = false;
+    let is_decided = async || {
+        sleep(POLL * 10).await;
+        if old.marks().await.is_err() || old.has_promoted_replica().await {
             return true;
         }
-        if Instant::now() > deadline {
-            break;
-        }
-        sleep(POLL * 10).await;
-    }
-    false
+        is_reached = Box::pin(side::connect(master, address)).await.is_ok();
+        is_reached
+    };
+    within(limit, is_decided).await;
+    is_reached
 }

@@ -10,8 +10,8 @@ use anyhow::Context as _;
 use crate::plugin::{
     migrate::{
         record::Record,
-        source::{self, MIN_REPLICAS, Source},
-        switchover::script::{Server, Step, announcement, epoch},
+        source::{self, MIN_REPLICAS},
+        switchover::script::{Server, Step, announcement},
     },
     survey::member::{Member, Role},
 };
@@ -24,25 +24,29 @@ pub(super) const LOGIN: [&str; 3] = ["masterauth", "masteruser", "tls-replicatio
 /// The directive with a replica's master, under the name that every version has.
 pub(super) const MASTER: &str = "slaveof";
 
-/// The old members, and the name by which they know their master if that is not its pod's address.
-pub(super) fn servers(
-    old: &Source,
-    record: &Record,
-    settings: &Settings,
-) -> anyhow::Result<(Vec<Server>, Option<String>)> {
-    let members: Vec<&Member> = old.members().collect();
-    plan(&members, record, settings, epoch())
+/// The old deployment as a return arranges it.
+pub(super) struct Topology<'a> {
+    pub(super) servers: Vec<Server>,
+    /// The member to promote. `None` for a cluster, whose members keep their roles.
+    pub(super) master: Option<&'a Member>,
+    /// The name by which the members know their master, if that is not its pod's address.
+    pub(super) master_name: Option<String>,
 }
 
-fn plan(
-    members: &[&Member],
+/// Chooses the master, and gives each member its commands. `epoch` must exceed every epoch that the Sentinels know.
+pub(super) fn plan<'a>(
+    members: &[&'a Member],
     record: &Record,
     settings: &Settings,
     epoch: i64,
-) -> anyhow::Result<(Vec<Server>, Option<String>)> {
+) -> anyhow::Result<Topology<'a>> {
     if members.iter().any(|it| it.is_cluster()) {
         let servers = members.iter().map(|it| source::server(it, it.role));
-        return Ok((servers.collect::<anyhow::Result<_>>()?, None));
+        return Ok(Topology {
+            servers: servers.collect::<anyhow::Result<_>>()?,
+            master: None,
+            master_name: None,
+        });
     }
     let started = |member: &Member, name: &str| {
         let value = settings.get(&member.name()).and_then(|it| it.get(name));
@@ -75,16 +79,7 @@ fn plan(
             Role::Master | Role::Replica => Role::Replica,
         };
         let mut server = source::server(member, role)?;
-        let step = if role == Role::Master {
-            Step::Promote
-        } else {
-            Step::Follow
-        };
-        for directive in LOGIN.into_iter().filter(|_| role != Role::Sentinel) {
-            if let Some(value) = started(member, directive) {
-                server.add(step, &["CONFIG", "SET", directive, &value]);
-            }
-        }
+        add_login(&mut server, settings);
         if role == Role::Master {
             add_promotion(&mut server, member);
         } else {
@@ -100,7 +95,11 @@ fn plan(
         }
         servers.push(server);
     }
-    Ok((servers, name.map(|(host, port)| format!("{host}:{port}"))))
+    Ok(Topology {
+        servers,
+        master: Some(master),
+        master_name: name.map(|(host, port)| format!("{host}:{port}")),
+    })
 }
 
 /// The address that a server gives its master, and thereby the Sentinels.
@@ -114,6 +113,20 @@ fn announced(master: &Member, own: SocketAddr) -> Option<(String, String)> {
     let host = value("replica-announce-ip").filter(|it| **it != own.ip().to_string())?;
     let port = value("replica-announce-port").cloned();
     Some((host.clone(), port.unwrap_or_else(|| own.port().to_string())))
+}
+
+/// Restores the credentials with which a server logged in to its master when it started.
+fn add_login(server: &mut Server, settings: &Settings) {
+    let step = match server.role {
+        Role::Master => Step::Promote,
+        Role::Replica => Step::Follow,
+        Role::Sentinel => return,
+    };
+    for directive in LOGIN {
+        if let Some(value) = settings.get(&server.pod).and_then(|it| it.get(directive)) {
+            server.add(step, &["CONFIG", "SET", directive, value]);
+        }
+    }
 }
 
 /// Until its replicas have returned, a master that requires some would refuse writes.
@@ -170,8 +183,12 @@ mod tests {
             .config
             .insert(MIN_REPLICAS.to_owned(), "1".to_owned());
         let settings = started(&[("a-0", "b-0.b 6379"), ("b-0", "")]);
-        let (servers, name) = plan(&[&replica, &master], &Record::default(), &settings, 1).unwrap();
-        assert_eq!(name.as_deref(), Some("b-0.b:6379"));
+        let Topology {
+            servers,
+            master_name,
+            ..
+        } = plan(&[&replica, &master], &Record::default(), &settings, 1).unwrap();
+        assert_eq!(master_name.as_deref(), Some("b-0.b:6379"));
         let own = "CONFIG SET masterauth own";
         assert_eq!(
             commands(&servers, "b-0", Step::Promote),
@@ -209,7 +226,8 @@ mod tests {
             master: Some("a-1".to_owned()),
             ..Record::default()
         };
-        let (servers, _) = plan(&[&other, &master, &sentinel], &record, &started(&[]), 7).unwrap();
+        let Topology { servers, .. } =
+            plan(&[&other, &master, &sentinel], &record, &started(&[]), 7).unwrap();
         assert_eq!(
             commands(&servers, "a-1", Step::Promote),
             ["REPLICAOF NO ONE"]
