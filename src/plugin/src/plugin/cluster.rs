@@ -72,16 +72,18 @@ impl Cluster {
         }
         let namespace = namespace.unwrap_or_else(|| config.default_namespace.clone());
         let client = Client::try_from(config).context("creating the Kubernetes client")?;
-        Ok(Self {
-            pipelines: Api::namespaced(client.clone(), &namespace),
-            pods: Api::namespaced(client.clone(), &namespace),
+        Ok(Self::new(client, Kubectl { context, namespace }))
+    }
+
+    /// Uses the namespace of `kubectl`.
+    pub(super) fn new(client: Client, kubectl: Kubectl) -> Self {
+        Self {
+            pipelines: Api::namespaced(client.clone(), &kubectl.namespace),
+            pods: Api::namespaced(client.clone(), &kubectl.namespace),
+            namespace: kubectl.namespace.clone(),
             client,
-            kubectl: Kubectl {
-                context,
-                namespace: namespace.clone(),
-            },
-            namespace,
-        })
+            kubectl,
+        }
     }
 
     /// The names of all Pipelines.

@@ -130,18 +130,28 @@ impl Switchover<'_> {
         if !self.script.is_return {
             self.select_master(&mut pending).await;
         }
-        self.switch(&pending).await?;
+        switch(self.cluster, self.script, &pending).await?;
         let switched = Instant::now();
         let waited = Box::pin(self.retire()).await?;
         if self.script.is_return {
             // The operator may have repaired a Service before it saw that the Service had left.
             pending = self.pending_services().await?;
-            self.switch(&pending).await?;
-            Box::pin(settle::run(self.script, &mut self.to, switched)).await;
+            switch(self.cluster, self.script, &pending).await?;
+            Box::pin(settle::run(
+                self.cluster,
+                self.script,
+                &mut self.to,
+                switched,
+            ))
+            .await;
             let bypassed = self.script.bypasses.iter();
             let bypassed = bypassed.map(|it| Service::decode_value(&it.service));
-            self.switch(&bypassed.collect::<Result<Vec<_>, _>>()?)
-                .await?;
+            switch(
+                self.cluster,
+                self.script,
+                &bypassed.collect::<Result<Vec<_>, _>>()?,
+            )
+            .await?;
         }
         let waited = waited.map(|it| format!(" Writes waited for {:.1} s.", it.as_secs_f64()));
         Ok(format!(
@@ -322,22 +332,6 @@ impl Switchover<'_> {
         }
     }
 
-    /// All at once, because kube-proxy applies a second change only a second later.
-    async fn switch(&self, services: &[Service]) -> anyhow::Result<()> {
-        let (api, parameters) = (self.cluster.api::<Service>(), edit::post_parameters());
-        let write = async |service: &Service| {
-            let name = service.name_any();
-            let written = api.replace(&name, &parameters, service).await;
-            let written = written.with_context(|| format!("switching service/{name}"))?;
-            if self.script.is_return {
-                edit::release(&api, &written).await;
-            }
-            Ok(())
-        };
-        let written = join_all(services.iter().map(|it| Box::pin(write(it)))).await;
-        written.into_iter().collect()
-    }
-
     /// Step 4. Returns for how long writes have waited.
     async fn retire(&mut self) -> anyhow::Result<Option<Duration>> {
         for change in &self.script.dukes {
@@ -377,6 +371,22 @@ impl Switchover<'_> {
         self.from.run(Step::Shutdown, None).await.ok();
         Ok(waited)
     }
+}
+
+/// All at once, because kube-proxy applies a second change only a second later.
+async fn switch(cluster: &Cluster, script: &Script, services: &[Service]) -> anyhow::Result<()> {
+    let (api, parameters) = (cluster.api::<Service>(), edit::post_parameters());
+    let write = async |service: &Service| {
+        let name = service.name_any();
+        let written = api.replace(&name, &parameters, service).await;
+        let written = written.with_context(|| format!("switching service/{name}"))?;
+        if script.is_return {
+            edit::release(&api, &written).await;
+        }
+        Ok(())
+    };
+    let written = join_all(services.iter().map(|it| Box::pin(write(it)))).await;
+    written.into_iter().collect()
 }
 
 /// An object that is gone needs no change.

@@ -22,6 +22,8 @@ use crate::{
 /// The size of a `PING` in the replication stream. A paused master sends nothing else.
 const PING_BYTES: u64 = 14;
 const CONNECT_MAX: Duration = Duration::from_millis(200);
+/// How long a silent server may delay the search for the master.
+const ROLE_MAX: Duration = Duration::from_secs(1);
 /// Lets a server accept a connection before it is asked about it.
 const ACCEPT: Duration = Duration::from_millis(5);
 
@@ -73,6 +75,20 @@ pub(super) async fn connect(server: &Server, address: &str) -> anyhow::Result<Co
     let is_same = |id: &String| id == found.text("run_id");
     ensure!(server.run_id.iter().all(is_same), "it has restarted");
     Ok(connection)
+}
+
+/// The present master of a deployment without shards. A promoted replica wins over a former master that has not stepped down yet.
+///
+/// Opens new connections, because a Sentinel closes those of a server whose role it changes.
+pub(super) async fn master(servers: &[Server]) -> Option<&Server> {
+    let data = servers.iter().filter(|it| it.role != Role::Sentinel);
+    let asks = data.map(|server| async move {
+        let ask = async { info(&mut connect(server, &server.address.to_string()).await?).await };
+        let found = timeout(ROLE_MAX, Box::pin(ask)).await.ok()?.ok()?;
+        (found.text("role") == "master").then_some(server)
+    });
+    let masters = join_all(asks).await.into_iter().flatten();
+    masters.min_by_key(|it| it.role == Role::Master)
 }
 
 async fn info(connection: &mut Connection) -> anyhow::Result<Info> {
@@ -144,12 +160,6 @@ impl<'a> Side<'a> {
         let infos = self.infos(Role::Master).await;
         ensure!(!infos.is_empty(), "no master is running");
         infos.into_iter().map(mark).collect()
-    }
-
-    pub(super) async fn has_promoted_replica(&mut self) -> bool {
-        let infos = self.infos(Role::Replica).await;
-        let mut infos = infos.iter().filter_map(|it| it.1.as_ref().ok());
-        infos.any(|it| it.text("role") == "master")
     }
 
     /// Whether a master has stopped responding.
