@@ -73,6 +73,7 @@ mod time;
 mod top;
 mod undo;
 mod watch;
+mod workload;
 mod writes;
 
 /// How long a verb may be silent.

@@ -22,7 +22,7 @@ use self::{
     server::Details,
     tunnel::Connection,
 };
-use super::{arguments::source::Hints, cluster::Cluster};
+use super::{arguments::source::Hints, cluster::Cluster, workload::Workload};
 use crate::api::label;
 
 mod address;
@@ -321,7 +321,8 @@ impl<'a> Search<'a> {
             return;
         }
         // A server that refuses CLIENT does not reveal a proxy on the same port. Proxies are not stateful.
-        let is_stateful = |it: &Member| route::workload(&it.pod).starts_with("StatefulSet/");
+        let is_stateful =
+            |it: &Member| Workload::of(&it.pod).is_some_and(|it| it.kind == "StatefulSet");
         let mut found = self.found.iter_mut();
         match found.find(|it| it.0.run_id() == member.run_id()) {
             None => self.found.push((member, connection)),

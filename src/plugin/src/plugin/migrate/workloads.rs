@@ -12,7 +12,7 @@ use super::{
     inventory,
     switchover::script::{Action, Change, resource},
 };
-use crate::plugin::cluster::Cluster;
+use crate::plugin::{cluster::Cluster, workload};
 
 #[derive(Clone, Debug, Deserialize, Eq, Ord, PartialEq, PartialOrd, Serialize)]
 pub(super) struct Workload {
@@ -28,24 +28,12 @@ impl fmt::Display for Workload {
     }
 }
 
-/// The kind and name of the workload that runs a pod.
+/// The kind and name of the workload that runs a pod, if the command can scale it.
 pub(super) fn owner(pod: &Pod) -> Option<(&str, &str)> {
-    let owner = pod
-        .owner_references()
-        .iter()
-        .find(|it| it.controller == Some(true))?;
-    match (
-        owner.api_version.as_str(),
-        owner.kind.as_str(),
-        pod.labels().get("pod-template-hash"),
-    ) {
-        ("apps/v1", "ReplicaSet", Some(hash)) => Some((
-            "Deployment",
-            owner.name.strip_suffix(hash)?.strip_suffix('-')?,
-        )),
-        ("apps/v1", "ReplicaSet" | "StatefulSet", _) => Some((&owner.kind, &owner.name)),
-        _ => None,
-    }
+    let found = workload::Workload::of(pod)?;
+    let is_scalable = found.controller.api_version == "apps/v1"
+        && ["Deployment", "ReplicaSet", "StatefulSet"].contains(&found.kind);
+    is_scalable.then_some((found.kind, found.name))
 }
 
 pub(super) async fn read(

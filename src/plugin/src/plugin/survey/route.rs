@@ -12,8 +12,11 @@ use super::{
     Objects,
     member::{Member, Role},
 };
-use crate::api::{AdditionalService, DUKE_PORT, REDIS_PORT, REDIS_TLS_PORT, ServiceTarget};
 pub(in crate::plugin) use crate::render::service::is_headless;
+use crate::{
+    api::{AdditionalService, DUKE_PORT, REDIS_PORT, REDIS_TLS_PORT, ServiceTarget},
+    plugin::workload::Workload,
+};
 
 /// The directives by which a server has its clients told another address than its pod's.
 const ANNOUNCED: [&str; 3] = [
@@ -68,9 +71,9 @@ impl Proxy {
     }
 }
 
-/// What the pods of one template have in common.
+/// A key that the pods of one template share. Each revision of a Deployment has its own, because their settings may differ.
 pub(super) fn workload(pod: &Pod) -> String {
-    let owner = pod.owner_references().first();
+    let owner = Workload::of(pod).map(|it| it.controller);
     owner.map_or_else(|| pod.name_any(), |it| format!("{}/{}", it.kind, it.name))
 }
 

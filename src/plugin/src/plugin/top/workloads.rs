@@ -10,7 +10,10 @@ use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Pod;
 use kube::{ResourceExt as _, api::ListParams};
 
-use crate::{kubernetes::request::Api, plugin::cluster::Cluster};
+use crate::{
+    kubernetes::request::Api,
+    plugin::{cluster::Cluster, workload::Workload},
+};
 
 /// How long an answer is kept, because a new pod can get the address of a deleted one.
 const LIFETIME: Duration = Duration::from_mins(1);
@@ -119,9 +122,11 @@ impl Workloads {
             .filter_map(|it| it.state.as_ref()?.terminated.as_ref()?.finished_at.as_ref());
         let is_over = matches!(status.phase.as_deref(), Some("Succeeded" | "Failed"));
         let ended = is_over.then(|| ends.map(|it| it.0).max().unwrap_or(created));
+        let name = Workload::of(pod)
+            .map_or_else(|| format!("pod/{}", pod.name_any()), |it| it.to_string());
         let workload = match pod.namespace().filter(|it| *it != self.home) {
-            Some(namespace) => format!("{} -n {namespace}", workload(pod)),
-            None => workload(pod),
+            Some(namespace) => format!("{name} -n {namespace}"),
+            None => name,
         };
         for ip in status
             .pod_ips
@@ -143,25 +148,6 @@ fn uses_host_network(pod: &Pod) -> bool {
     pod.spec
         .as_ref()
         .is_some_and(|it| it.host_network == Some(true))
-}
-
-/// The pod's controller, as kubectl names it. The name of a Deployment follows from that of its replica set.
-fn workload(pod: &Pod) -> String {
-    let Some(owner) = pod
-        .owner_references()
-        .iter()
-        .find(|it| it.controller == Some(true))
-    else {
-        return format!("pod/{}", pod.name_any());
-    };
-    let hash = pod
-        .labels()
-        .get("pod-template-hash")
-        .filter(|_| owner.kind == "ReplicaSet");
-    match hash.and_then(|hash| owner.name.strip_suffix(&format!("-{hash}"))) {
-        Some(name) => format!("deployment/{name}"),
-        None => format!("{}/{}", owner.kind.to_lowercase(), owner.name),
-    }
 }
 
 #[cfg(test)]

@@ -49,7 +49,7 @@ impl Scene {
         let pod = json!({
             "metadata": {
                 "name": name, "namespace": "tea", "labels": { "app": app, "pod": name, "all": "yes" },
-                "ownerReferences": [{ "apiVersion": "apps/v1", "kind": "StatefulSet", "name": app, "uid": "1" }],
+                "ownerReferences": [{ "apiVersion": "apps/v1", "kind": "StatefulSet", "name": app, "uid": "1", "controller": true }],
             },
             "spec": {
                 "hostname": name, "subdomain": "pods",
