@@ -30,7 +30,10 @@ use crate::{
     controller::{
         observe::{DataPod, Observation},
         plan::{
-            input::view::{self, GroupView, positive},
+            input::{
+                Requirements,
+                view::{self, GroupView, positive},
+            },
             pods::one_pod,
             step::{Action, ApiRequest, Cause, DukeCommand, ServerCommand, Step},
         },
@@ -156,10 +159,7 @@ fn with_order(why: String, order: &Order<'_>) -> String {
 
 /// The nodes whose kubelets must be checked before a bootstrap: those from which recorded data pods have vanished.
 #[must_use]
-pub fn nodes_to_ask(
-    desired: &crate::controller::plan::Requirements,
-    observed: &Observation,
-) -> Vec<String> {
+pub fn nodes_to_ask(desired: &Requirements, observed: &Observation) -> Vec<String> {
     let now = GroupView::of(desired, observed);
     if has_to_choose(&now) {
         absence::silent_nodes(&now)
