@@ -1,11 +1,10 @@
-//! Duke and a stock sentinel side by side, on this machine, in one run: what each takes for the same.
+//! Benchmarks Duke and Redis Sentinel on this machine, in the same run and with the same scenarios.
 //!
-//! Every table is Markdown, ready for `docs/measurements.md`. Nothing here judges unless it is given a bound; a number that is
-//! worse than stock's is printed like any other.
+//! Every table is Markdown, ready for `docs/measurements.md`. A benchmark fails on a slow result only if it is given a bound. A
+//! result that is worse than Redis Sentinel's is printed like any other.
 
 mod failover;
 mod program;
-mod queries;
 mod scale;
 mod shards;
 mod switchover;
@@ -17,7 +16,6 @@ mod wire;
 use std::{
     io::{self, Write as _},
     path::PathBuf,
-    time::Duration,
 };
 
 use anyhow::Result;
@@ -56,18 +54,6 @@ pub(crate) struct Choice {
 enum Verb {
     /// How long a failover takes, stage by stage.
     Failover(Failover),
-    /// How many questions for the master are answered, how fast, and how events reach subscribers.
-    Queries {
-        /// How long each measurement lasts, in seconds.
-        #[arg(long, default_value_t = 3)]
-        seconds: u64,
-        /// How often each is repeated, in turns.
-        #[arg(long, default_value_t = 3)]
-        rounds: usize,
-        /// Only this table.
-        #[arg(long)]
-        only: Option<queries::Subject>,
-    },
     /// What many masters cost at rest, and how long it takes until many dead ones are replaced.
     Scale(Scale),
     /// Write gap after a kill, and throughput, of three shards and of a plain cluster. Needs Valkey 9 or Redis 8.4 as `--stock`.
@@ -171,7 +157,7 @@ pub(crate) struct Scale {
 
 /// Prints a line.
 pub(crate) fn say(line: &str) {
-    // Nobody listens any more: there is nobody to tell.
+    // A closed standard output cannot be reported anywhere.
     drop(writeln!(io::stdout().lock(), "{line}"));
 }
 
@@ -181,15 +167,9 @@ fn main() -> Result<()> {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()?;
-    let seconds = Duration::from_secs;
     runtime.block_on(async {
         match arguments.verb {
             Verb::Failover(wanted) => failover::run(&programs, &wanted).await,
-            Verb::Queries {
-                seconds: each,
-                rounds,
-                only,
-            } => queries::run(&programs, seconds(each), rounds, only).await,
             Verb::Scale(wanted) => scale::run(&programs, &wanted).await,
             Verb::Shards(plan) => shards::run(&programs, &plan),
             Verb::Switchover(wanted) => switchover::run(&programs, &wanted).await,

@@ -1,35 +1,35 @@
-//! The engine as its driver sees it: one Duke, whose group is either closed or open.
+//! [`Engine`], the single interface through which a driver runs a Duke in either mode.
 //!
-//! Decides only which set of rules it goes by. The two share connections, replies and the outbox,
-//! but hardly a decision: a closed group is told its members and servers, an open one finds them.
+//! In managed mode an operator supplies the Dukes and servers of one group. In standalone mode the Duke discovers them
+//! for any number of masters, like Redis Sentinel. This module only forwards each call to the mode that was selected at
+//! startup.
 
 use std::collections::BTreeSet;
 
 use crate::{
-    closed::{Closed, durable::Durable, settings::Settings, view::View},
     id::ClientId,
     input::Input,
-    open::{Open, OpenView},
+    managed::{Managed, durable::Durable, settings::Settings, view::View},
     outbox::Outbox,
     output::Output,
     secret::Secrets,
     sentinel_conf::Conf,
+    standalone::{Standalone, StandaloneView},
     time::Time,
 };
 
-/// One Duke.
+/// The state machine of one Duke.
 #[derive(Debug)]
 pub struct Engine(Rules);
 
 #[derive(Debug)]
 enum Rules {
-    Closed(Box<Closed>),
-    Open(Box<Open>),
+    Managed(Box<Managed>),
+    Standalone(Box<Standalone>),
 }
 
 impl Engine {
-    /// A Duke of a closed group that starts at `now`, with what it kept of an earlier life, if
-    /// anything.
+    /// Creates a Duke in managed mode. `kept` is the state that it persisted before a restart, if any.
     #[must_use]
     pub fn new(
         settings: Settings,
@@ -38,56 +38,57 @@ impl Engine {
         seed: u64,
         now: Time,
     ) -> Self {
-        let closed = Closed::new(settings, secrets, kept, seed, now);
-        Self(Rules::Closed(Box::new(closed)))
+        let managed = Managed::new(settings, secrets, kept, seed, now);
+        Self(Rules::Managed(Box::new(managed)))
     }
 
-    /// A Duke that watches whatever its sentinel.conf names, as stock Sentinel does. The conf is its
-    /// memory, too: every [`Output::Persist`] holds the whole file as it is to be.
+    /// Creates a Duke in standalone mode, which monitors the masters in its `sentinel.conf` like Redis Sentinel. That
+    /// file also stores its state, so every [`Output::Persist`] holds the whole new file.
     #[must_use]
-    pub fn open(conf: Conf, seed: u64, now: Time) -> Self {
-        Self(Rules::Open(Box::new(Open::new(conf, seed, now))))
+    pub fn standalone(conf: Conf, seed: u64, now: Time) -> Self {
+        Self(Rules::Standalone(Box::new(Standalone::new(
+            conf, seed, now,
+        ))))
     }
 
-    /// What a Duke of a closed group holds true now; an open one has as many beliefs as masters.
+    /// The current state in managed mode. `None` in standalone mode, which has [one view per master](Self::view_of).
     #[must_use]
     pub fn view(&self) -> Option<View<'_>> {
         match &self.0 {
-            Rules::Closed(closed) => Some(closed.view()),
-            Rules::Open(_) => None,
+            Rules::Managed(managed) => Some(managed.view()),
+            Rules::Standalone(_) => None,
         }
     }
 
-    /// What a Duke of open groups holds true now of the master of this name, if it watches one; none for a
-    /// closed one.
+    /// The current state of a monitored master in standalone mode. `None` for an unknown name, and in managed mode.
     #[must_use]
-    pub fn view_of(&self, master: &str) -> Option<OpenView<'_>> {
+    pub fn view_of(&self, master: &str) -> Option<StandaloneView<'_>> {
         match &self.0 {
-            Rules::Closed(_) => None,
-            Rules::Open(open) => open.view(master),
+            Rules::Managed(_) => None,
+            Rules::Standalone(standalone) => standalone.view(master),
         }
     }
 
-    /// What a Duke of a closed group tells monitoring, in Prometheus' text format.
+    /// The metrics in Prometheus text format. `None` in standalone mode.
     #[must_use]
     pub fn metrics(&self) -> Option<String> {
         match &self.0 {
-            Rules::Closed(closed) => Some(closed.metrics()),
-            Rules::Open(_) => None,
+            Rules::Managed(managed) => Some(managed.metrics()),
+            Rules::Standalone(_) => None,
         }
     }
 
-    /// Breaks a rule from now on.
+    /// Enables a deliberate fault, for the simulator.
     #[cfg(feature = "mutation")]
     pub fn mutate(&mut self, mutant: crate::Mutant) {
         match &mut self.0 {
-            Rules::Closed(closed) => closed.broken.set(mutant),
-            Rules::Open(open) => open.broken.set(mutant),
+            Rules::Managed(managed) => managed.broken.set(mutant),
+            Rules::Standalone(standalone) => standalone.broken.set(mutant),
         }
     }
 
-    /// How many outputs wait for a state to become durable. A driver that takes no more requests beyond a
-    /// bound of its own keeps a disk that hangs from filling the memory.
+    /// How many outputs wait for the state to become durable. The driver stops accepting requests at a limit, so that a
+    /// hung disk cannot exhaust memory.
     #[must_use]
     pub fn held(&self) -> usize {
         self.outbox().held()
@@ -99,56 +100,56 @@ impl Engine {
     #[must_use]
     pub fn needs_sync(&self) -> bool {
         match &self.0 {
-            Rules::Closed(closed) => closed.needs_sync(),
-            Rules::Open(_) => true,
+            Rules::Managed(managed) => managed.needs_sync(),
+            Rules::Standalone(_) => true,
         }
     }
 
     pub(crate) fn outbox(&self) -> &Outbox {
         match &self.0 {
-            Rules::Closed(closed) => closed.outbox(),
-            Rules::Open(open) => open.outbox(),
+            Rules::Managed(managed) => managed.outbox(),
+            Rules::Standalone(standalone) => standalone.outbox(),
         }
     }
 
-    /// Drops all that waits for the disk to be said to these clients, who are about to be cut off.
+    /// Drops the outputs that wait for the disk on behalf of these clients, which are about to be disconnected.
     pub(crate) fn forget_clients(&mut self, clients: &BTreeSet<ClientId>) {
         match &mut self.0 {
-            Rules::Closed(closed) => closed.forget_clients(clients),
-            Rules::Open(open) => open.forget_clients(clients),
+            Rules::Managed(managed) => managed.forget_clients(clients),
+            Rules::Standalone(standalone) => standalone.forget_clients(clients),
         }
     }
 
-    /// Whether a client proved that it is one of a closed group: another Duke, an agent or the operator.
+    /// Whether a client has authenticated as another Duke, an agent or the operator. Always false in standalone mode.
     #[must_use]
     pub fn is_privileged(&self, client: ClientId) -> bool {
         match &self.0 {
-            Rules::Closed(closed) => closed.is_privileged(client),
-            Rules::Open(_) => false,
+            Rules::Managed(managed) => managed.is_privileged(client),
+            Rules::Standalone(_) => false,
         }
     }
 
-    /// Takes one thing that happened.
+    /// Handles one input.
     pub fn handle(&mut self, now: Time, input: Input) {
         match &mut self.0 {
-            Rules::Closed(closed) => closed.handle(now, input),
-            Rules::Open(open) => open.handle(now, input),
+            Rules::Managed(managed) => managed.handle(now, input),
+            Rules::Standalone(standalone) => standalone.handle(now, input),
         }
     }
 
-    /// Lets time pass.
+    /// Advances time and runs the timers that are due.
     pub fn tick(&mut self, now: Time) {
         match &mut self.0 {
-            Rules::Closed(closed) => closed.tick(now),
-            Rules::Open(open) => open.tick(now),
+            Rules::Managed(managed) => managed.tick(now),
+            Rules::Standalone(standalone) => standalone.tick(now),
         }
     }
 
-    /// The next thing to do, if it may be done yet.
+    /// The next output that is ready to be carried out.
     pub fn poll(&mut self) -> Option<Output> {
         match &mut self.0 {
-            Rules::Closed(closed) => closed.poll(),
-            Rules::Open(open) => open.poll(),
+            Rules::Managed(managed) => managed.poll(),
+            Rules::Standalone(standalone) => standalone.poll(),
         }
     }
 
@@ -156,8 +157,8 @@ impl Engine {
     #[must_use]
     pub fn deadline(&self) -> Option<Time> {
         match &self.0 {
-            Rules::Closed(closed) => closed.deadline(),
-            Rules::Open(open) => open.deadline(),
+            Rules::Managed(managed) => managed.deadline(),
+            Rules::Standalone(standalone) => standalone.deadline(),
         }
     }
 }

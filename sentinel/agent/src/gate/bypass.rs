@@ -5,10 +5,11 @@
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
+use duke_resp::info::attribute;
 use tokio::time::timeout;
 
 use super::Gate;
-use crate::link::{LinkError, attribute, kept::KeptLink};
+use crate::link::{LinkError, kept::KeptLink};
 use crate::relay::{application_users, is_own};
 use crate::status::gate::Mode;
 
@@ -50,7 +51,8 @@ impl<'a> Direct<'a> {
 impl Gate {
     pub(super) async fn disconnect_direct_clients(&self, server: &KeptLink) -> ! {
         let (mut view, status) = (self.view.subscribe(), &self.status.gate);
-        // The reign whose direct clients are gone. Those of its first sweep may have connected when that was still right.
+        // The last term that was swept. Clients found in a term's first sweep are not reported, because they may have connected
+        // while that was still allowed.
         let (mut swept, mut was_suspicious) = (None, false);
         loop {
             let seen = *view.borrow_and_update();
@@ -61,10 +63,10 @@ impl Gate {
             } else if let Ok((found, is_certain)) = self.sweep(server).await {
                 let is_proven = is_certain || was_suspicious;
                 was_suspicious = found.is_some();
-                if let Some(client) = found.filter(|_| is_proven && swept == Some(seen.reigns)) {
+                if let Some(client) = found.filter(|_| is_proven && swept == Some(seen.terms)) {
                     status.note_bypass(client);
                 }
-                swept = Some(seen.reigns);
+                swept = Some(seen.terms);
             }
             status.set_swept(swept.is_some());
             drop(timeout(PERIOD, view.wait_for(|it| it.master_id != seen.master_id)).await);

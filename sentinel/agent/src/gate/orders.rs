@@ -1,4 +1,4 @@
-//! What the agent's main thread and the gate's worker know of each other.
+//! The messages between the agent's main thread and the gate's worker thread.
 
 use std::fmt;
 use std::net::IpAddr;
@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use tokio::sync::watch;
 
 use super::config::Config;
-use super::ledger::Mandate;
+use super::ledger::Authorisation;
 use super::sample::Id;
 
 /// From the main thread to the worker.
@@ -14,15 +14,15 @@ use super::sample::Id;
 pub(super) struct Orders {
     /// `None` closes the gate.
     pub(super) config: Option<Config>,
-    /// Its count is 0 if the Dukes have none.
-    pub(super) mandate: Option<Mandate>,
-    /// Where the clients of a reign that has ended go, and the number of that reign. Without one they wait.
-    pub(super) detour: Option<(u64, Detour)>,
+    /// Its confirmation count is 0 if the Dukes have none.
+    pub(super) authorisation: Option<Authorisation>,
+    /// The number of a term as master that has ended, and where its clients are redirected. Without a redirect they wait.
+    pub(super) redirect: Option<(u64, Redirect)>,
     pub(super) max_clients: Option<usize>,
     /// The server's `tcp-keepalive`, in seconds.
     pub(super) keepalive: Option<u64>,
     pub(super) login: Login,
-    /// How often a server was seen to begin its exit.
+    /// The number of server exits seen so far.
     pub(super) exits: u64,
 }
 
@@ -36,7 +36,7 @@ impl Orders {
 }
 
 #[derive(Debug)]
-pub(super) enum Detour {
+pub(super) enum Redirect {
     /// To the gate of the new master. The connections end between two requests when `round` is dropped.
     Successor {
         master: IpAddr,
@@ -63,8 +63,8 @@ impl fmt::Debug for Login {
 /// From the worker to the main thread.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub(super) struct View {
-    /// How often the server was seen to become master.
-    pub(super) reigns: u64,
+    /// The number of times that the server was seen to become master.
+    pub(super) terms: u64,
     /// The server's replication ID, while it is master.
     pub(super) master_id: Option<Id>,
     /// Whether replies are overdue, because the replicas or the server do not answer.

@@ -7,19 +7,20 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
+use duke_resp::info::field;
 use tokio::time::{Instant, sleep, timeout};
 use tracing::{debug, info};
 
 use crate::dukes::Dukes;
 use crate::lease::followers;
-use crate::link::{LinkError, field, kept::KeptLink};
+use crate::link::{LinkError, kept::KeptLink};
 use crate::monitor::Monitor;
 use crate::peers::Peers;
 use crate::readiness::IN_SYNC;
 use crate::status::{Disk, Status};
 
 const PERIOD: Duration = Duration::from_secs(2);
-/// The same as the server's own pause between failing snapshots.
+/// The interval that the server itself keeps between failing snapshots.
 const SNAPSHOT_RETRY: Duration = Duration::from_secs(5);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
 /// A replica must have acknowledged the replication stream this recently.

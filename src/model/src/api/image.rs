@@ -1,6 +1,8 @@
-//! Which images run when a Pipeline does not say so: the one place that names them.
+//! The default images, and the checks of a server image's release. No other module names a default image.
 //!
 //! To move to a newer version, follow the release steps in `CONTRIBUTING.md`.
+
+use duke_resp::valkey::release_hangs_clients;
 
 /// The data server of new groups. A patch release, because `IfNotPresent` never refreshes a tag.
 pub const REDIS: &str = "docker.io/library/redis:7.2.17";
@@ -11,7 +13,7 @@ pub const SHARDED: &str = "docker.io/valkey/valkey:9.1.5";
 pub const FORMER_REDIS: &str = "docker.io/library/redis:7.0";
 /// The user of the official server images.
 pub(crate) const SERVER_USER: i64 = 999;
-/// The metrics exporter beside a data server. From v1.87.0 on, it sends `COMMANDLOG`, which its ACL user may not run.
+/// The metrics exporter sidecar. From v1.87.0 on, it sends `COMMANDLOG`, which its ACL user may not run.
 pub const EXPORTER: &str = "docker.io/oliver006/redis_exporter:v1.86.0";
 /// The image that holds `/pipeline-operator`, `/duke` and `/duke-agent`. A release is compiled with the name under which
 /// its image is published.
@@ -19,15 +21,14 @@ pub const OPERATOR: &str = match option_env!("PIPELINE_RELEASE_IMAGE") {
     Some(image) => image,
     None => "docker.io/pipelineoperator/pipelineoperator:0.1.0",
 };
-/// The Dukes and the agents beside data servers; the operator's environment variable [`DUKE_VARIABLE`] overrides it.
+/// The image of Dukes and agents. The operator's environment variable [`DUKE_VARIABLE`] overrides it.
 pub const DUKE: &str = OPERATOR;
 /// Names the image of Dukes and agents to use instead of [`DUKE`], for mirrors and own builds.
 pub const DUKE_VARIABLE: &str = "DUKE_IMAGE";
 
-/// The program that an image's data server is started with.
+/// The program that starts an image's data server.
 ///
-/// Judged by the last path component of the image's name, so that a registry or an organisation
-/// called `valkey` says nothing about what is in the image.
+/// Only the last path component of the image's name counts, so a registry or organisation called `valkey` has no effect.
 #[must_use]
 pub fn server_program(image: &str) -> &'static str {
     let last = image.rsplit('/').next().unwrap_or(image);
@@ -40,9 +41,6 @@ pub fn server_program(image: &str) -> &'static str {
 
 /// Redis release series that no longer get security fixes.
 const END_OF_LIFE: [(u32, u32); 2] = [(7, 0), (8, 0)];
-
-/// The first patch release of each affected Valkey series that resumes a partly received command after it unblocks the client.
-const VALKEY_PIPELINE_FIXES: [((u32, u32), u32); 2] = [((9, 0), 6), ((9, 1), 2)];
 
 /// The newest release series that the tests run.
 const TESTED_REDIS: (u32, u32) = (8, 12);
@@ -97,9 +95,8 @@ pub(crate) fn is_too_old_for_shard(image: &str) -> bool {
         })
 }
 
-/// What is wrong with a server image, with the remedy: it is out of support, its tag can resolve to different release
-/// series, it can hang clients, it lacks a patch release, or its series is untested. `server_version` is what the running
-/// server reports.
+/// A warning about a server image, with the remedy: it is out of support, its tag can resolve to different release series, it can
+/// hang clients, it lacks a patch release, or its series is untested. `server_version` is what the running server reports.
 #[must_use]
 pub fn support_warning(image: &str, server_version: Option<&str>) -> Option<String> {
     let tag = tag(image).unwrap_or("latest");
@@ -133,8 +130,7 @@ pub fn may_hang_clients(image: &str) -> bool {
 /// The warning about a release on which a write pause that ends without a disconnect can leave a client without a reply.
 fn hangs_clients(image: &str, installed: Option<((u32, u32), u32)>) -> Option<String> {
     let (series, patch) = installed.filter(|_| !is_redis(image))?;
-    let mut fixes = VALKEY_PIPELINE_FIXES.into_iter();
-    let ((major, minor), _) = fixes.find(|it| it.0 == series && it.1 > patch)?;
+    let (major, minor) = release_hangs_clients(series, patch).then_some(series)?;
     Some(format!(
         "Valkey {major}.{minor}.{patch} ({image}) can leave a pipelining client waiting forever \
          after a write pause or a blocking command. Fencing, switchovers and resharding pause \

@@ -122,7 +122,7 @@ impl View {
         let Position { history, offset } = &mut start.position;
         match self.timeline.resume_offset(history, start.parent.as_ref()) {
             _ if !is_allowed => None,
-            // The server is behind the archive, or it would only wait for the archiver in vain.
+            // The server is behind the archive, or is stopping and has nothing left to send.
             Some(resume) if resume > *offset || (resume == *offset && candidate.is_stopping()) => {
                 None
             }
@@ -192,8 +192,8 @@ mod tests {
     fn server(route: Route, role: &str, changes: &str) -> Candidate {
         let link = if role == "slave" { "up" } else { "" };
         let text = format!(
-            "{changes} run_id:{role} role:{role} master_link_status:{link} master_replid:{} master_repl_offset:200 \
-             repl_backlog_first_byte_offset:1",
+            "run_id:{role} role:{role} master_link_status:{link} master_replid:{} master_repl_offset:200 \
+             repl_backlog_first_byte_offset:1 {changes}",
             "a".repeat(40)
         );
         Candidate {

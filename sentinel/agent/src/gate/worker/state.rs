@@ -16,7 +16,7 @@ use tokio::time::Instant;
 
 use super::session::Signal;
 use crate::gate::config::Config;
-use crate::gate::ledger::{Ledger, Mandate, Ticket};
+use crate::gate::ledger::{Authorisation, Ledger, Ticket};
 use crate::gate::sample::{Id, Sample};
 use crate::status::gate::Mode;
 
@@ -26,7 +26,7 @@ const STALL: Duration = Duration::from_millis(100);
 const LOGGED_STALL: Duration = Duration::from_secs(1);
 /// How long the replicas get to confirm the last replies of a server that is dead or replaced.
 const LAST_CONFIRMATION: Duration = Duration::from_millis(50);
-/// The same for a demoted server, whose connections the Dukes have closed.
+/// The confirmation time for a demoted server, whose connections the Dukes have closed.
 const DEMOTION: Duration = Duration::from_secs(1);
 /// How often an idle gate samples its server.
 const IDLE_PERIOD: Duration = Duration::from_secs(1);
@@ -60,7 +60,7 @@ pub(super) struct Progress {
     pub(super) overdue: Option<Instant>,
     /// Whether a reply or the local server's answer is overdue.
     pub(super) is_stalled: bool,
-    /// The count in use, while the server is a master with a mandate.
+    /// The confirmation count in use, while the server is a master that the Dukes have authorised.
     pub(super) confirmations: Option<usize>,
     /// The change to log since the last report.
     pub(super) long_stall: Option<LongStall>,
@@ -77,14 +77,14 @@ pub(super) struct State {
     ledger: Option<Ledger>,
     /// Set only while there is a ledger.
     end: Option<(End, Instant)>,
-    mandate: Option<Mandate>,
+    authorisation: Option<Authorisation>,
     holds: bool,
     next: Ticket,
     /// The ticket of the latest sample.
     sampled: Ticket,
     /// When the first reply with the `next` ticket was read.
     unasked_since: Option<Instant>,
-    /// The same for tickets whose request has no answer yet.
+    /// When the first reply was read whose `INFO` request has no answer yet.
     unanswered_since: Option<Instant>,
     /// When the request that is in flight was sent, or else the last one.
     asked: Instant,
@@ -98,7 +98,7 @@ impl State {
         Self {
             ledger: None,
             end: None,
-            mandate: None,
+            authorisation: None,
             holds: true,
             next: 1,
             sampled: 0,
@@ -112,7 +112,7 @@ impl State {
     }
 
     pub(super) fn members(&self) -> BTreeSet<IpAddr> {
-        self.mandate
+        self.authorisation
             .iter()
             .flat_map(|it| &it.members)
             .copied()
@@ -140,8 +140,8 @@ impl State {
 
     /// Whether the other members confirmed without this one's last answer.
     pub(super) fn is_spare(&self, host: IpAddr) -> bool {
-        let both = self.ledger.as_ref().zip(self.mandate.as_ref());
-        both.is_some_and(|(ledger, mandate)| ledger.is_outrun(host, mandate))
+        let both = self.ledger.as_ref().zip(self.authorisation.as_ref());
+        both.is_some_and(|(ledger, authorisation)| ledger.is_outrun(host, authorisation))
     }
 
     /// The ticket for reply bytes that were just read, and whether to request a sample.
@@ -208,20 +208,21 @@ impl State {
         self.settle(now)
     }
 
-    /// Takes new orders. The server `is_replaced` if it still acts as master while the Dukes name another.
+    /// Applies a new configuration and authorisation. The server `is_replaced` if it still acts as master while the Dukes name
+    /// another.
     pub(super) fn configure(
         &mut self,
         config: &Config,
-        mandate: Option<Mandate>,
+        authorisation: Option<Authorisation>,
         is_replaced: bool,
         now: Instant,
     ) -> Effects {
-        self.mandate = mandate.map(|mandate| Mandate {
-            confirmations: match mandate.confirmations {
+        self.authorisation = authorisation.map(|authorisation| Authorisation {
+            confirmations: match authorisation.confirmations {
                 0 => config.confirmations,
                 count => count,
             },
-            ..mandate
+            ..authorisation
         });
         self.holds = config.mode != Mode::Passing;
         // Using up the ticket keeps later replies unreleased if the gate holds again.
@@ -249,14 +250,14 @@ impl State {
         let is_answered = self.sampled + 1 >= self.next;
         let is_long = overdue.is_some_and(|since| now - since > LOGGED_STALL);
         let was_logged = std::mem::replace(&mut self.is_stall_logged, is_long);
-        let mandate = self
-            .mandate
+        let authorisation = self
+            .authorisation
             .as_ref()
-            .filter(|it| Some(it.reign) == master_id);
+            .filter(|it| Some(it.term) == master_id);
         Progress {
             overdue,
             is_stalled: overdue.is_some() || (!is_answered && now - self.asked > STALL),
-            confirmations: mandate.map(|it| it.confirmations),
+            confirmations: authorisation.map(|it| it.confirmations),
             long_stall: match (was_logged, is_long) {
                 (false, true) => Some(LongStall::Began),
                 (true, false) => Some(LongStall::Ended),
@@ -286,8 +287,11 @@ impl State {
 
     /// Releases what is confirmed, and decides whether the session continues.
     fn settle(&mut self, now: Instant) -> Effects {
-        let mandate = self.mandate.as_ref();
-        let confirmed = self.ledger.as_mut().and_then(|it| it.release(mandate));
+        let authorisation = self.authorisation.as_ref();
+        let confirmed = self
+            .ledger
+            .as_mut()
+            .and_then(|it| it.release(authorisation));
         let waiting_since = self.waiting_since();
         let signal = match self.end {
             Some((end, deadline))

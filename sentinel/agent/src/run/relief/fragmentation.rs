@@ -3,6 +3,7 @@
 //! The agent purges unused pages first, then turns on active defragmentation. If memory still grows, or the server was built
 //! without that feature, it lowers `maxmemory` until there is room again.
 
+use duke_resp::mark::{is_marked, marked};
 use tracing::info;
 
 use super::{Info, Relief};
@@ -23,7 +24,8 @@ const EFFORT: [(&str, &str); 4] = [
 type Level = u64;
 const RELIEVED: Level = 25;
 const DEFRAGMENT: Level = 33;
-/// Between these two, `maxmemory` falls to nothing. It falls slowly at first, because a little less data usually ends the growth.
+/// Between these two levels, `maxmemory` falls to 1 MiB. It falls slowly at first, because a little less data usually ends the
+/// growth.
 const LOWER: Level = 60;
 const EMPTY: Level = 90;
 
@@ -41,7 +43,7 @@ pub(super) struct Fragmentation {
 
 impl Fragmentation {
     /// Takes the next step. Returns whether the server is short of memory through fragmentation.
-    pub(super) async fn relieve(&mut self, relief: &Relief, info: Info<'_>, limit: u64) -> bool {
+    pub(super) async fn relieve(&mut self, relief: &Relief, info: &Info, limit: u64) -> bool {
         let process = info.number("process_id");
         if self.process != process {
             *self = Self {
@@ -68,7 +70,7 @@ impl Fragmentation {
 
     async fn adjust_max_memory(&mut self, relief: &Relief, present: u64, level: Level) {
         // Another value is the operator's, and replaces the remembered one.
-        let remembered = self.configured.filter(|_| is_lowered(present));
+        let remembered = self.configured.filter(|_| is_marked(present));
         let configured = remembered.unwrap_or(present);
         let desired = lowered(configured, level).unwrap_or(configured);
         self.configured = remembered;
@@ -98,8 +100,8 @@ async fn defragment(relief: &Relief) -> bool {
     is_accepted
 }
 
-/// Buffers do not count: they pass, and have limits of their own.
-fn level(info: Info<'_>, limit: u64) -> Level {
+/// The current level. Buffers do not count, because they are temporary and have their own limits.
+fn level(info: &Info, limit: u64) -> Level {
     let passing = [
         "mem_not_counted_for_evict",
         "mem_clients_normal",
@@ -123,12 +125,8 @@ fn level(info: Info<'_>, limit: u64) -> Level {
 fn lowered(configured: u64, level: Level) -> Option<u64> {
     let excess = level.clamp(LOWER, EMPTY) - LOWER;
     let share = configured - configured / (EMPTY - LOWER).pow(2) * excess.pow(2);
-    let size = (share / MIB).max(1) * MIB + 1;
+    let size = marked(share.max(MIB));
     (level > LOWER && size < configured).then_some(size)
-}
-
-const fn is_lowered(max_memory: u64) -> bool {
-    max_memory % MIB == 1
 }
 
 #[cfg(test)]
@@ -151,9 +149,9 @@ mod tests {
             let text = format!(
                 "used_memory:{used}\r\nused_memory_rss:{resident}\r\nmem_clients_normal:{buffers}\r\n"
             );
-            let level = level(Info(&text), 512 * MIB);
+            let level = level(&Info::parse(&text), 512 * MIB);
             let size = lowered(402 * MIB, level);
-            assert!(size.is_none_or(is_lowered));
+            assert!(size.is_none_or(is_marked));
             assert_eq!((level, size.map(|it| it / MIB)), expected, "{text}");
         }
     }

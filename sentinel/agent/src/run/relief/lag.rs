@@ -16,7 +16,7 @@ use crate::status::Kind;
 use crate::supervisor::{LAG_PAUSE, memory_to_apply};
 
 const PERIOD: Duration = Duration::from_millis(15);
-/// Once the lag delays writes, those between two samples decide the length of the next delay.
+/// The interval once the lag delays writes, because the writes between two samples determine the next delay.
 const PACED_PERIOD: Duration = Duration::from_millis(2);
 /// A replica that has lagged for longer is unready.
 const READY_MAX: Duration = Duration::from_secs(1);
@@ -54,8 +54,7 @@ pub(in crate::run) async fn run(relief: &Relief, monitor: &Monitor) -> ! {
 /// Measures the lag, and renews the pause if it `continues`. Returns the end of that pause.
 async fn step(relief: &Relief, continues: bool, room: u64) -> Result<Option<Instant>, LinkError> {
     let mut server = Master::Own(&relief.server);
-    let text = server.order(&["INFO", "replication"]).await?;
-    let info = Info(&text);
+    let info = Info::of(server.order(&["INFO", "replication"]).await?);
     let received = info.number("slave_read_repl_offset");
     let lag = received.saturating_sub(info.number("slave_repl_offset"));
     relief.supervisor.memory.activity().lag = lag;
