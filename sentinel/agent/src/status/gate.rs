@@ -1,4 +1,5 @@
-//! The state that the [gate](crate::gate) reports: its page for the operator, its metrics, and its effect on the pod's readiness.
+//! The state that the [gate](crate::gate), the proxy for synchronous replication, reports: the JSON that the operator reads at
+//! `/gate`, its metrics, and its effect on the pod's readiness.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};

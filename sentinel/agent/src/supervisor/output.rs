@@ -1,7 +1,7 @@
-//! Copies the server's standard output to the agent's, and scans it on the way.
+//! Copies the server's standard output to the agent's, and scans it for [incidents and load failures](super::diagnosis).
 //!
-//! A dedicated thread does this with no queue and no dependency on the async runtime. It drops no line, and the server waits for
-//! it only when the container's log is blocked, as the server would without the agent.
+//! A dedicated thread does this with no queue and no dependency on the async runtime. It drops lines only if writing them fails.
+//! The server waits for it only when the container's log is blocked, as the server would without the agent.
 
 use std::io::{self, BufRead as _, BufReader, PipeReader, Read, Write};
 use std::thread;

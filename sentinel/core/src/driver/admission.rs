@@ -1,11 +1,12 @@
 //! Limits the number of client connections, and reserves some slots for other Dukes, agents and the operator.
 //!
 //! Ordinary clients must not be able to lock these members out, but a member is recognised only when it authenticates.
-//! Once the ordinary slots are full, a new connection therefore gets a reserved slot, in which it may only
-//! authenticate.
+//! Once the ordinary slots are full, a new connection therefore gets a reserved slot, in which it may only send login commands
+//! until it has authenticated as a member.
 //!
-//! When the reserved slots are full too, the IP address with the most unauthenticated connections in them loses its
-//! oldest one. A client that keeps connecting thus evicts only itself.
+//! When the reserved slots are full too, a connection in them that has not done so is evicted: the oldest one of the IP address
+//! that has the most, counting the new connection. A client that keeps connecting thus evicts only itself once its address has
+//! the most. If members hold all reserved slots, the new connection is refused.
 
 use std::{cmp::Reverse, net::IpAddr};
 

@@ -1,7 +1,7 @@
 //! Maintains this Duke's outgoing connections, or links: one to each data server and one to each other Duke.
 //!
 //! This module opens and closes links to match the roster, replaces stale ones, and sends the `PING`s on which failure
-//! detection is based. Every request is tagged with a [`Purpose`], by which its reply is routed to the right handler.
+//! detection is based. A request whose reply matters is tagged with a [`Purpose`], which routes the reply to its handler.
 //! [`crate::link`] keeps the state of each connection.
 
 mod encryption;

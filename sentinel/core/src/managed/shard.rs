@@ -1,14 +1,16 @@
-//! Cluster mode: everything that differs when the group is one shard of a Redis or Valkey cluster.
+//! Cluster mode: adapts a managed group that is one shard of a Redis or Valkey cluster.
 //!
-//! Elections, selection and switchovers are the same as in any managed group, but servers in Cluster mode reject
+//! Elections, selection and switchovers use the same code as in any managed group, but servers in Cluster mode reject
 //! `REPLICAOF`. This module translates in both directions: it reports a server's state as if `REPLICAOF` had produced
-//! it, and sends cluster commands where the group would send `REPLICAOF`.
+//! it, and sends other commands where the group would send `REPLICAOF`:
 //!
-//! | Role | In Cluster mode |
-//! |---|---|
-//! | Master | `CLUSTER FAILOVER TAKEOVER`, with the shard's slots |
-//! | Replica without a master | An invalid replication [`login`]. A master also pauses writes |
-//! | Replica of the master | Gossip or the server's agent sets the master. A Duke only restores the login |
+//! - To promote a server, a Duke gives it the shard's slots and, if it is a replica, sends `CLUSTER FAILOVER TAKEOVER`.
+//! - To stop a server from replicating, a Duke sets its `masteruser` to a user that does not exist (see [`login`]). No command
+//!   demotes a master, so a master's writes are paused as well.
+//! - To attach a server to the master, a Duke waits until gossip or the server's agent has made it that master's replica. It then
+//!   restores `masteruser`, ends any pause, and repeats `CLUSTER REPLICATE`, which makes Redis reconnect at once.
+//!
+//! [`step`] tracks which slots the shard owns, and [`promotion`] adds the rules on which servers may be promoted.
 
 mod cluster_view;
 mod login;
