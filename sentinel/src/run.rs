@@ -53,7 +53,7 @@ pub async fn run(config: &Path, lines: &[String]) -> Result<(), RunError> {
         source,
     })?;
     let text = sentinel_conf::decode(&store::recover(bytes));
-    if sentinel_conf::is_closed(&text) {
+    if sentinel_conf::is_managed(&text) {
         log::start(None, None);
         let (driver, writer) = assemble(configure(text, lines)?)?;
         tokio::select! {

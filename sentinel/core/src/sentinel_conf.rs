@@ -72,7 +72,7 @@ pub struct Conf {
 
 /// Whether a configuration selects managed mode, with a `duke group` line.
 #[must_use]
-pub fn is_closed(text: &str) -> bool {
+pub fn is_managed(text: &str) -> bool {
     text.lines().any(|line| {
         let mut words = line.split_whitespace().map(str::to_ascii_lowercase);
         words.next().as_deref() == Some("duke") && words.next().as_deref() == Some("group")

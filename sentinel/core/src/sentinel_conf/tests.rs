@@ -132,9 +132,9 @@ fn words_are_quoted_only_where_they_must_be() {
 }
 
 #[test]
-fn only_a_file_with_a_group_is_closed() {
-    assert!(is_closed("port 1\nduke group a\n"));
-    assert!(!is_closed(
+fn only_a_file_with_a_group_is_managed() {
+    assert!(is_managed("port 1\nduke group a\n"));
+    assert!(!is_managed(
         "# duke group a\nsentinel monitor a 127.0.0.1 1 1\n"
     ));
 }
