@@ -6,11 +6,12 @@
 //!
 //! A failover uses them in this order:
 //!
-//! 1. [`evidence`], [`latency`] and [`veto`] decide whether the master is down.
+//! 1. [`evidence`], [`latency`] and [`veto`] decide whether the master is down. Only managed mode uses the last two.
 //! 2. [`leadership`] and [`ballot`] elect one Duke to lead the failover.
-//! 3. [`choice`] selects the server to promote, from the replication IDs and offsets in [`history`].
+//! 3. [`choice`] selects the server to promote, in managed mode from the replication IDs and offsets in [`history`].
 //! 4. [`master_change`] promotes it. It also runs switchovers.
-//! 5. [`repointing`] repoints the other servers, once [`master_agreement`] shows that a majority names the new master.
+//! 5. [`repointing`] repoints the other servers, normally once [`master_agreement`] shows that a majority names the new
+//!    master.
 
 pub(crate) mod ballot;
 pub(crate) mod choice;

@@ -11,14 +11,14 @@
 //!
 //! # The driver's duties
 //!
-//! [`driver::Driver`] implements all of these. Code that has sockets, a clock and a disk should use it.
+//! [`driver::Driver`] implements steps 2 to 5. Code that has sockets, a clock and a disk should use it.
 //!
-//! 1. Create the engine with [`Engine::new`].
+//! 1. Create the engine with [`Engine::new`] for managed mode, or with [`Engine::standalone`].
 //! 2. Report each event with [`Engine::handle`], and call [`Engine::tick`] no later than [`Engine::deadline`].
 //! 3. After each of these calls, carry out all outputs from [`Engine::poll`] in order, before the next input.
-//! 4. Make each [`Output::Persist`] durable, and then report [`DiskInput::Persisted`]. A newer state replaces an older
-//!    one. Until then, `poll` withholds the outputs that depend on it. A vote is thus sent only once it is on disk,
-//!    while monitoring continues.
+//! 4. Make each [`Output::Persist`] as durable as [`Engine::needs_sync`] requires, and then report
+//!    [`DiskInput::Persisted`]. Until then, `poll` withholds the outputs that depend on it. A vote is thus sent only
+//!    once it is stored, while monitoring continues. A newer state replaces an older one.
 //! 5. A trusted client ([`Output::Trust`]) that has sent no other request since may be answered from the cache
 //!    ([`Output::Directory`]). Report that with [`ClientInput::Served`] before the next input about any client.
 //!

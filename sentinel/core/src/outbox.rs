@@ -2,13 +2,14 @@
 //!
 //! An output that commits this Duke to something, such as a vote, an event or the repointing of a replica, is released
 //! only once all earlier state changes are on disk. A crash then cannot make the Duke contradict it. A leader's
-//! commands are released at once, because its own vote is already on disk.
+//! commands need not wait for the disk, because its own vote is already on disk.
 //!
-//! Monitoring does not wait: connections, PING, `INFO`, queries and the replies to them. A slow disk must not make
-//! peers look silent to this Duke, or this Duke to them.
+//! Monitoring does not wait for the disk either: connections, PING, `INFO`, queries and the replies to them. A slow
+//! disk must not make peers look silent to this Duke, or this Duke to them.
 //!
-//! Outputs on one connection keep their order, with two exceptions. An independent request such as PING may overtake
-//! waiting ones, and an announcement on which nothing depends may be overtaken.
+//! Outputs on one connection keep their order, so even `INFO` or a leader's command waits behind a held output. There
+//! are two exceptions. An independent request such as PING may overtake waiting ones, and an announcement on which
+//! nothing depends may be overtaken.
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},

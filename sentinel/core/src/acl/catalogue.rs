@@ -1,6 +1,6 @@
 //! The table of a sentinel's commands and subcommands, with their arity and ACL categories.
 //!
-//! It is used to validate requests, to evaluate ACL rules, and to answer `COMMAND`.
+//! Standalone mode uses it to validate requests, to evaluate ACL rules, and to answer `COMMAND`.
 
 use duke_resp::Frame;
 

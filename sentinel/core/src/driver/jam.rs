@@ -1,7 +1,9 @@
 //! Disconnects waiting clients when a hung or failing disk has blocked the driver for too long.
 //!
-//! While too many outputs wait for the disk, the driver reads from no client, and so does not even notice
-//! disconnections. Replies to clients that gave up long ago would then lock out all others until the disk recovers.
+//! While too many outputs wait for the disk, the driver passes no client request to the engine, and does not even
+//! notice disconnections. Replies to clients that gave up long ago would then lock out all others until the disk
+//! recovers. In managed mode, other Dukes, agents and the operator stay connected, because they may be waiting for a
+//! vote.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! A Pub/Sub event that is being sent to its subscribers. It is encoded once per RESP version, however many there are.
+//! A Pub/Sub event that is being sent to its subscribers. It is encoded once per RESP version, not once per subscriber.
 
 use std::vec;
 

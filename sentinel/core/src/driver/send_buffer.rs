@@ -1,7 +1,7 @@
 //! The output buffer of one client.
 //!
-//! Appending never blocks, and the buffer is bounded. A client that does not read is disconnected, so it cannot slow
-//! down the others.
+//! Appending never blocks, and the backlog is bounded, although a single reply may be of any size. A client that does
+//! not read is disconnected, so it cannot slow down the others.
 //!
 //! There are two writers, which are never active together. A shared loop gives each socket a *turn*, in which it writes
 //! what the socket accepts at once. The connection's own task writes the rest.

@@ -2,11 +2,15 @@
 //!
 //! Each eligible server gets a [`Claim`], and the greatest claim wins. Managed mode tracks the group's replication IDs,
 //! and ranks servers by how much data they have and then by priority. Standalone mode ranks by priority and then by
-//! offset, like Redis Sentinel. Run IDs break ties, so that all Dukes select the same server.
+//! offset, like Redis Sentinel. Run IDs break ties, so that Dukes with the same information select the same server.
+//! Where replicas confirm writes, a failover uses the rules in [`witness`] instead.
 //!
-//! Promotion makes every other server copy the selected one. A server that is empty, partly synced or has an unrelated
-//! replication ID is therefore never selected while a better one may return. If an interrupted failover has already
-//! promoted a server that has all of the winner's data, that server is kept.
+//! Promotion makes every other server copy the selected one. Managed mode therefore passes over a server that is empty
+//! after a restart, is in its initial sync or has an unrelated replication ID, unless it is the last resort after the
+//! master has restarted. Standalone mode passes over an empty server while another may return with data, but only for
+//! `failover-timeout` and not in a requested failover.
+//!
+//! If an interrupted failover has already promoted a server that has all of the winner's data, that server is kept.
 
 mod fuller;
 mod view;

@@ -1,13 +1,15 @@
 //! Decides whether the master is down: this Duke's own evidence, the other Dukes' opinions, and their quorum
 //! (`O_DOWN`).
 //!
-//! There are two kinds of evidence, which are counted separately and never add up to a quorum:
+//! There are two kinds of evidence, which are counted separately, so one kind cannot complete the other's quorum. Only
+//! managed mode collects the second kind, and counts a lost role as both:
 //!
 //! - **The master is down:** it is silent or has lost its role. Silence does not prove a failure, so it counts only
 //!   after a [timeout](super::latency).
 //! - **Its process is gone:** its agent saw it exit, or it closed its connections and its port now refuses new ones.
-//!   This is known at once, but a firewall can look the same. One Duke's finding is therefore never enough, and the
-//!   replicas must confirm it. They lose their link at the same moment, once they have read all that the master sent.
+//!   This is known at once, but a firewall can look the same. It therefore takes a majority of the Dukes, however low
+//!   the quorum is, and the replicas must confirm it. They lose their link at the same moment, once they have read all
+//!   that the master sent.
 //!
 //! The kernel closes the sockets of a dying process only after it has freed its memory, which takes hundreds of
 //! milliseconds for gigabytes. After an agent's report it is therefore enough that the replicas have stopped receiving

@@ -1,6 +1,8 @@
-//! The settings for synchronous replication, in which each server's agent runs a gate that holds replies.
+//! The settings for synchronous replication, in which each server's agent runs a *gate*: a proxy that holds the reply
+//! to a write until enough replicas have confirmed it.
 //!
-//! Elections do not use them. A Duke only stores them, passes the count on to agents, and announces the gates' ports to clients.
+//! Elections do not use them. A Duke only stores them, passes the required number of confirmations on to agents, and
+//! announces the gates' ports to clients.
 
 /// The option of `SENTINEL SET`, and the field of `DUKE STATUS`, for how many replicas confirm a write at the gate.
 pub const CONFIRMATIONS: &str = "confirmations";

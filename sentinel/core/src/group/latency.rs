@@ -1,10 +1,11 @@
-//! Adapts the master's timeout to its recent response times.
+//! Adapts the master's timeout to its recent response times, in managed mode.
 //!
 //! A master that always replies at once is declared down sooner than one that stalls occasionally or is behind a lossy
 //! network. `down-after-milliseconds` is the upper limit, and also applies until the master has replied once.
 //!
 //! ```text
-//! time-out = down-after − a quarter of it, or 300 ms if that is more + four times the longest recent wait, at most down-after
+//! shortest = max(down-after − max(down-after / 4, 300 ms), 700 ms)
+//! timeout  = min(shortest + 4 × the longest recent response time, down-after)
 //! ```
 
 use std::time::Duration;

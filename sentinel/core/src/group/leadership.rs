@@ -1,7 +1,8 @@
 //! Decides when this Duke stands for election, whether it grants a vote, and when it retries after a failed attempt.
 //!
-//! A Duke votes at most once per epoch, so each epoch has at most one leader. It also refuses to vote while it is about
-//! to promote a server itself, and does not stand if it could not complete a failover.
+//! A Duke votes at most once per epoch, so each epoch has at most one elected leader. It also refuses to vote while it
+//! is about to promote a server itself, and does not stand if it has no server to promote, cannot reach a majority or
+//! cannot write its state.
 //!
 //! Managed and standalone mode use the same rules at a different [`Pace`]. The caller persists epochs and votes, sends
 //! the vote requests, and carries out the steps from [`Leadership::poll`].

@@ -1,8 +1,12 @@
 //! Checks whether the other Dukes name the same master as this one, according to their hello messages.
 //!
 //! A partitioned Duke may have missed a failover, and would undo it if it pointed servers at the master that it knows.
-//! It therefore reconfigures servers only while a majority agrees on that master. The old master's clients are
-//! disconnected once every reachable Duke names the new one, so that they are not sent back to the old address.
+//! It therefore normally reconfigures servers only while a majority agrees on that master. A Duke that has just
+//! promoted the master needs no agreement, unless replicas confirm writes. In standalone mode, a Duke without agreement
+//! only waits longer, as Redis Sentinel does.
+//!
+//! After a switchover, the old master's clients are disconnected once every reachable Duke names the new one, or after
+//! a short timeout, so that they are not sent back to the old address.
 //!
 //! Managed and standalone mode use the same rules with different [`Trust`] periods.
 

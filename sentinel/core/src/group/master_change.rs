@@ -11,12 +11,13 @@
 //! ```
 //!
 //! A leader first queries the servers, so that it selects from current offsets. In a switchover, the master is demoted
-//! before its replacement is promoted, and is promoted again if that fails. Where replicas confirm writes, they are
-//! [set aside](crate::info::aside) while a failed master's replacement is selected. A leader whose own process has
-//! stalled gives up, because another leader may have been elected meanwhile.
+//! before its replacement is promoted, and is promoted again if that fails, provided that this is [safe](progress).
+//! Where replicas confirm writes, they are [set aside](crate::info::aside) while a failed master's replacement is
+//! selected. A leader whose own process has stalled gives up, because another leader may have been elected meanwhile.
 //!
-//! Managed and standalone mode share this state machine, which sends nothing itself. The caller carries out the steps
-//! from [`MasterChange::poll`] in order, and passes in the servers' replies. `N` identifies a data server.
+//! Managed and standalone mode share this state machine, which sends nothing itself. Only standalone mode enters
+//! `Following`. The caller carries out the steps from [`MasterChange::poll`] in order, and passes in the servers'
+//! replies. `N` identifies a data server.
 
 mod authorisation;
 pub(crate) mod cut;

@@ -1,8 +1,9 @@
 //! Decides when to repoint replicas and former masters that do not replicate from the current master.
 //!
 //! A leader that this Duke has not heard of yet may have reconfigured such a server on purpose. Each server is
-//! therefore left alone for a grace period, which depends on what it does instead. Replicas that may be serving reads
-//! and need a full sync are repointed only a few at a time.
+//! therefore left alone for a grace period, which depends on its role and on which server it replicates from. The
+//! period can be zero for a former master, because every write that it accepts will be lost. Replicas that may be
+//! serving reads and need a full sync are repointed only a few at a time.
 //!
 //! Managed and standalone mode use the same rules with different [`Patience`] periods.
 

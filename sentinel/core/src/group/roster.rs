@@ -12,8 +12,11 @@
 //! 4. Only a holder of a committed version stands for election, and votes count only between holders of the same
 //!    version.
 //!
-//! Any number of Dukes can thus join and leave in one step. A version consists of the bootstrap generation, a number
-//! and a hash of the members' IDs, because two operators may give the same number to different lists.
+//! Any number of Dukes can thus join and leave in one step. Rule 2 has two exceptions: a Duke without election state
+//! has never voted and accepts any version, and a bootstrap replaces the list regardless of the previous one.
+//!
+//! A version consists of the bootstrap generation, a number and a hash of the members' IDs, because two operators may
+//! give the same number to different lists.
 //!
 //! Data servers do not vote, and may join or leave during a failover. Their list has its own number, a newer list is
 //! accepted at once, and votes do not depend on it.

@@ -1,9 +1,10 @@
-//! Delays the failover of an unresponsive master while there are signs that it is still running.
+//! In managed mode, delays the failover of an unresponsive master while there are signs that it is still running.
 //!
 //! A server does not reply while it forks, runs a slow script or is being swapped in. Dukes may also be partitioned
 //! from a master that still serves its clients. Replacing such a master costs more than waiting, because clients lose
 //! their connections and their latest writes. Each such sign is a *veto*. Every veto has a time limit, because a stall
-//! cannot be told from a hang.
+//! cannot be told from a hang. In the table, down-after is `down-after-milliseconds`, and the ceiling is
+//! [`Patience::ceiling`], the limit for a master that keeps showing signs of work.
 //!
 //! | Veto | Observation | The master counts as down |
 //! |---|---|---|

@@ -1,7 +1,7 @@
 //! How an outgoing request is ordered relative to pending writes of this Duke's state.
 //!
-//! A request that relies on the state, such as a vote request, must wait until that is durable. Monitoring must not
-//! wait, or a slow disk would make healthy peers look silent.
+//! A request that relies on the state, such as one that repoints a replica at a new master, must wait until that is
+//! durable. Monitoring must not wait, or a slow disk would make healthy peers look silent.
 
 use crate::{outbox::Outbox, output::Output};
 

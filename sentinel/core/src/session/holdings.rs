@@ -1,7 +1,8 @@
 //! Bounds the buffer memory of all clients together, and selects the client to disconnect when they exceed the limit.
 //!
 //! Each client's buffers have a limit of their own. That is not enough, because ten thousand clients could each leave a
-//! request unfinished or a reply unread.
+//! request unfinished or a reply unread. The shared limit applies to each kind of buffer separately. A client that is
+//! the only holder is not disconnected, so that a single reply may be of any size.
 
 use std::collections::{BTreeMap, BTreeSet};
 

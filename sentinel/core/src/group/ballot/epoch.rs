@@ -1,8 +1,9 @@
 //! Rejects implausibly high epochs and bootstrap generations.
 //!
 //! Both counters only increase, so accepting a value near the maximum would prevent every later election or bootstrap.
-//! A single Duke, even a member, can therefore advance this Duke's counters only by a bounded step. A larger jump needs
-//! a majority that reports a similar value. Managed and standalone mode differ only in the size of the step.
+//! A single Duke, even a member, can therefore advance this Duke's counters only by a bounded step at a time. A larger
+//! jump needs a majority that reports a similar value. Managed and standalone mode use different step sizes, and only
+//! managed mode has generations.
 
 use crate::mutation::{Broken, Mutant};
 

@@ -1,7 +1,8 @@
-//! Prevents the promotion of a server while another one has more data, which replication would then overwrite.
+//! In managed mode, avoids promoting a server while another one has more data, which replication would then overwrite.
 //!
 //! If the server with more data can be promoted, it replaces the selected one. If it cannot, for example because it is
 //! loading or unreachable, the failover waits for it, provided that the selected server's [`Lag`] justifies the wait.
+//! Otherwise the failover continues, and the additional writes are lost.
 
 use std::cmp::Reverse;
 

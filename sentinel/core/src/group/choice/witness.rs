@@ -2,11 +2,12 @@
 //!
 //! A write is confirmed once a majority of the data servers has it, including the master. Any set of half the servers,
 //! rounded up, overlaps that majority. These servers are the *witnesses*: a server that has all the data of that many
-//! witnesses has every confirmed write.
+//! witnesses has every confirmed write. A server that may have lost a write that it confirmed, for example in a
+//! restart, is no witness.
 //!
-//! The leader [sets the witnesses aside](crate::info::aside) before it compares them. Too few servers then remain to
-//! confirm another write, either for the old master if it is still running, or for a master that another leader has
-//! promoted.
+//! The leader [sets the witnesses aside](crate::info::aside), that is, detaches them from their master, before it
+//! compares them. Too few servers then remain to confirm another write, either for the old master if it is still
+//! running, or for a master that another leader has promoted.
 
 use std::cmp::Reverse;
 

@@ -1,4 +1,4 @@
-//! The group's earlier replication IDs, and the offset at which it left each of them.
+//! The group's earlier replication IDs, up to [`ANCESTORS_MAX`] of them, and the offset at which it left each of them.
 //!
 //! A server reports only its last two IDs, and an RDB file only one. With this list, a Duke can still compare a server
 //! that has missed several failovers with the others.

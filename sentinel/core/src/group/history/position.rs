@@ -1,5 +1,5 @@
-//! Converts a server's replication ID and offset into a [`Position`], so that servers in different histories of the
-//! group can be compared.
+//! Converts a server's replication ID and offset into a [`Position`], so that servers with different replication IDs of
+//! the same group can be compared.
 
 use super::{History, Position, Source};
 use crate::info::{Info, Lineage};

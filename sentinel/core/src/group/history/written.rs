@@ -2,7 +2,8 @@
 //!
 //! An offset alone does not show whether a replica lacks a millisecond or a minute of writes. The samples answer two
 //! questions during a failover: whether a replica is far behind, and whether it is recent enough for bounded
-//! durability. Replication heartbeats advance the offset too, and are not counted as writes.
+//! durability, the setting that limits how many seconds of writes a failover may lose. Replication heartbeats advance
+//! the offset too. A single one between two samples is not counted as a write, but two are as long as a write.
 
 use std::{collections::VecDeque, ops::Range, time::Duration};
 

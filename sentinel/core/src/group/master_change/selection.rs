@@ -1,7 +1,8 @@
 //! Queries the servers before a leader selects one, and decides whose replies to wait for.
 //!
-//! The first round only requests fresh `INFO`. Where replicas confirm writes, later rounds first detach the witnesses,
-//! so that their offsets can no longer change.
+//! The first round only requests fresh `INFO`. Where replicas confirm writes, later rounds first detach the
+//! [witnesses](crate::group::choice::witness), the servers that hold the confirmed writes, so that their offsets can no
+//! longer change.
 
 use std::{collections::BTreeSet, fmt::Debug};
 

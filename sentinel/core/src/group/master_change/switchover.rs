@@ -1,4 +1,5 @@
-//! Moves the master role from a running server to a replica without losing an acknowledged write.
+//! Moves the master role from a running server to a replica without losing an acknowledged write, provided that the
+//! master responds and can pause writes.
 //!
 //! ```text
 //!                target keeps up      target has all      old master is demoted
@@ -12,18 +13,20 @@
 //! 1. While writes continue, the target must reach the master's current offset within half the length of a pause. A
 //!    lagging target is thus waited for without blocking clients.
 //! 2. The master pauses writes (`CLIENT PAUSE … WRITE`, since Redis 6.2) and reports its offset. Replication continues,
-//!    so the target has the last write a moment later. The leader asks the target directly, because the master learns
-//!    of that late.
+//!    so the target has the last write a moment later. The leader asks the target directly, because a replica reports
+//!    its offset to the master only once a second.
 //! 3. While the pause is certain to be active, the master is made a replica of an unused address and disconnects its
 //!    clients. From then on it accepts no write, even if the leader fails. It reports its final offset.
 //! 4. If the target has reached that offset, it is promoted. If not, or if the promotion fails, the old master is
-//!    promoted again in the same epoch, and writes resume.
+//!    promoted again in the same epoch, and writes resume. Where that is [not safe](super::progress), a new election
+//!    decides.
 //!
 //! Nothing needs undoing before step 3, because a pause expires by itself.
 //!
 //! If the [`Terms`] allow it, a master that cannot pause writes is demoted while they continue, and disconnects its
 //! clients in the same transaction. The writes that it has acknowledged are then on their way to the target, but may
-//! still be lost.
+//! still be lost. The terms may also allow the target to be promoted when the master stops responding, as
+//! `SENTINEL FAILOVER` does in Redis Sentinel. That too can lose the last writes.
 //!
 //! Managed and standalone mode share this module, which knows no addresses and sends nothing. The leader passes both
 //! servers' `INFO` to [`Switchover::advance`], and carries out the result.
