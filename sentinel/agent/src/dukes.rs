@@ -1,7 +1,7 @@
 //! The agent's client for the Dukes: sends a request to any one of them, or asks all of them what a majority agrees on.
 //!
 //! A single Duke may be partitioned from the others and report a former master, so only a majority is trusted with that. Every
-//! connection first authenticates both sides with the group's password.
+//! connection first authenticates both sides with the agent's password.
 //!
 //! Connections stay open between queries, so that a failover does not wait for a TCP or TLS handshake.
 

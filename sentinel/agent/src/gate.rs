@@ -1,5 +1,5 @@
-//! Synchronous replication for unmodified clients: a proxy that holds the server's replies until enough replicas have the
-//! writes behind them. It parses no client traffic.
+//! Synchronous replication for unmodified clients: a proxy that holds the server's replies until enough replicas have the writes
+//! behind them. It needs no parsing of client traffic for that.
 //!
 //! ```text
 //!  client ──▶ gate ──▶ server      1. Queue each chunk of reply bytes.
@@ -7,9 +7,10 @@
 //!              └─ INFO ─▶ replicas 3. Release the chunk once enough replicas report that offset.
 //! ```
 //!
-//! The gate is open while its [configuration file](config) exists. Connections run on a thread of their own ([`worker`]), so
-//! that load cannot delay the lease. The tasks here and in [`term`], [`bypass`] and [`watchdog`] run on the agent's main thread,
-//! and exchange only [settings and a view](orders) with the worker.
+//! The gate listens while its [configuration file](config) exists, and holds replies unless that file sets the mode `Passing`.
+//! Connections run on a thread of their own ([`worker`]), so that load cannot delay the lease. The tasks here and in [`term`],
+//! [`bypass`] and [`watchdog`] run on the agent's main thread, and exchange [messages](orders) with the worker. Both threads update
+//! the gate's status and metrics.
 
 mod bypass;
 mod config;

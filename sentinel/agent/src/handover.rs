@@ -1,8 +1,8 @@
 //! Requests a switchover from the Dukes before a master is stopped.
 //!
-//! Nothing is requested for a server that is known to be a replica. The handover is complete when the server replicates from a real
-//! master, or has stepped down and a Duke reports another master. Until then the server keeps running, because the promotion could
-//! fail. The request may be repeated at any Duke, so each attempt uses whichever one answers.
+//! Nothing is requested for a server that is a replica from the start. The handover is complete when the server replicates from
+//! another server, or has stepped down and a Duke reports another master. Until then the server keeps running, because the
+//! promotion could fail. The request may be repeated at any Duke, so each attempt uses whichever one answers.
 //!
 //! The agent gives up when waiting cannot help (see [`Outcome`]), and always before the grace period ends. The server then stops as
 //! a master, and the Dukes perform an ordinary failover.

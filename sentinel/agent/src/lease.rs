@@ -5,9 +5,10 @@
 //! under a lease, which is renewed in either of two ways:
 //!
 //! - A majority of the Dukes reports this server as the master.
-//! - All other data servers still replicate from it, so none can have replaced it. An outage of the Dukes alone therefore stops
-//!   no writes. Each replica must be reachable and have acknowledged recently, because a master still lists a replica that was
-//!   promoted during a partition for seconds after the network recovers.
+//! - All other data servers still replicate from it, so none can have replaced it. An outage of the Dukes alone therefore stops no
+//!   writes. Each replica must be reachable and have acknowledged recently, because a master still lists a replica that was
+//!   promoted during a partition for seconds after the network recovers. Replicas cannot renew the lease while a majority of the
+//!   Dukes reports another master.
 //!
 //! Otherwise writes wait, while reads continue. The agent repeats short `CLIENT PAUSE` commands, so the server does not stay
 //! paused if the agent dies.

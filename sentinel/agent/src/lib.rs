@@ -7,7 +7,7 @@
 //! - [`monitor`] polls the server's role, and [`readiness`] judges that together with the Dukes' view.
 //! - `handover` asks the Dukes for a switchover when the pod stops.
 //! - [`relay`] forwards clients to the new master while Services still route to the old one.
-//! - `lease` pauses the writes of a master that neither the Dukes nor its replicas confirm.
+//! - `lease` pauses the writes of a master that neither the Dukes nor its replicas confirm, if the group fences its master.
 //! - `gate` holds replies until replicas have the writes, for synchronous replication.
 //! - [`lineage`] records the replication IDs and offsets of the data on disk.
 //! - `recovery` repairs a broken replica, and `persistence` sets aside files that the server no longer updates.

@@ -4,12 +4,13 @@
 //! replication ID, and an RDB file only the last one. When a group is recreated on retained volumes, only this file shows which
 //! volume has the newest data. The operator reads it when it selects a master.
 //!
-//! The file lists no stream that is missing from the AOF on disk. After a full sync a replica rewrites its AOF, and until then
-//! the disk has the earlier data. A server that was promoted just before it stopped may have left only a snapshot whose stream
-//! the file does not list. That stream is then the newest.
+//! For a server with an AOF, the file gains a new stream only when the AOF on disk has its data. After a full sync a replica
+//! rewrites its AOF, and until then the disk has the earlier data. A server that was promoted just before it stopped may have left
+//! only a snapshot whose stream the file does not list. That stream is then the newest.
 //!
-//! Pods that stop together pass the master role among themselves, and an abandoned promotion leaves a stream that branches off
-//! the group's history. Offsets show that such a stream has no writes:
+//! The file has the role, then `log` (AOF) or `snapshots`, then the streams, newest first. Pods that stop together pass the master
+//! role among themselves, and an abandoned promotion leaves a stream that branches off the group's history. Offsets show that such
+//! a stream has no writes:
 //!
 //! ```text
 //! master log c=107 b:107 a:93 z      The data ends at offset 107 of c, which is all that it has of b: c added nothing.

@@ -1,8 +1,8 @@
 //! Polls the local server with `PING` and `ROLE` on one connection, and publishes its last known state.
 //!
-//! It polls once a second, more often while the server is neither master nor in sync, and at once when a caller needs a fresh
-//! reply. Only one poll is in flight, however many callers wait, so HTTP requests cannot flood the server. A lost connection is
-//! reopened at once, because every role change closes all connections.
+//! It polls once a second, more often in Cluster mode or while the server is neither master nor in sync, and at once when a caller
+//! needs a fresh reply. Only one poll is in flight, however many callers wait, so HTTP requests cannot flood the server. A lost
+//! connection is reopened at once, because most role changes close all connections.
 
 pub(crate) mod upstream;
 

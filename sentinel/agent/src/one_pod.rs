@@ -4,8 +4,9 @@
 //! and waits until `/one-pod` confirms that. The kubelet does not update the files of a terminating pod, so a stopping agent
 //! confirms the withdrawal by itself.
 //!
-//! Either pod of such a group may be master without a replica when it is deleted. Its agent then waits for one, whatever the file
-//! contains.
+//! When the pod is deleted, the operator adds a second one to take over. Either of the two may be master without a replica when it
+//! is deleted. Its agent then waits for a replica, whatever the file contains, while one can still come and the grace period
+//! allows.
 
 use std::convert::Infallible;
 use std::fs;

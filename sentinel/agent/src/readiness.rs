@@ -1,9 +1,11 @@
 //! Decides a pod's readiness from the server's last replies and their age. Does no I/O.
 //!
-//! A pod is ready while its server is a master or a replica in sync, and is not [`Astray`]. The two roles differ when the server
-//! stops replying. A replica soon becomes unready, because the eviction of another pod relies on its copy of the data. A master
-//! stays ready through a short stall: if a Service follows its readiness, removing it would turn seconds of delay into an outage.
-//! The Dukes decide whether to replace an unresponsive master.
+//! A pod is ready while its server is a master or a replica in sync, accepts the agent's commands, and has not lost its group
+//! ([`Astray`]). A replica must also be able to write to its disk. Callers add conditions of their own, such as cluster membership.
+//!
+//! The two roles differ when the server stops replying. A replica soon becomes unready, because the eviction of another pod relies
+//! on its copy of the data. A master stays ready through a short stall: if a Service follows its readiness, removing it would turn
+//! seconds of delay into an outage. The Dukes decide whether to replace an unresponsive master.
 
 use std::net::IpAddr;
 use std::time::Duration;

@@ -2,20 +2,21 @@
 //!
 //! kube-proxy applies changes about once a second, so clients keep arriving here for some time after a master change. Whether the
 //! server died or stepped down, the relay takes over its address and forwards connections byte for byte. Clients log in at the new
-//! master themselves. The group's own programs need this particular server, and still reach it (`greeting`).
+//! master themselves. The group's own programs need this particular server, and still reach it (`greeting`). In Cluster mode a
+//! running server redirects its clients itself, so the relay replaces only a dead one.
 //!
 //! ```text
 //!          stepped down or died            a new master is known        two or three seconds
 //!  master ──────────────────────▶ waiting ───────────────────────▶ forwarding ──────────────▶ address returned
 //! ```
 //!
-//! When the time is over, each client's connection is closed between two requests, and the client reconnects through the Service.
-//! Connections to the local server are closed a moment later.
+//! When that time, the first *round*, is over, each client's connection is closed, if possible between two requests, and the client
+//! reconnects through the Service. Connections to the local server are closed a moment later.
 //!
 //! Services follow that quickly only while an operator runs, and a drain may evict the operator too. A stopping pod therefore
 //! continues round by round while clients return, and reports itself ready meanwhile, because kube-proxy routes to a terminating
 //! pod only then. The relay of a running server also continues while the Service routes here or clients return, because that server
-//! would give them `READONLY`.
+//! would give them `READONLY`. Both extensions have a time limit.
 
 mod address;
 mod exchange;

@@ -4,7 +4,8 @@
 //!  running ── SIGTERM or preStop hook ──▶ handover and shutdown script ── both done, or a signal ──▶ the server stops
 //! ```
 //!
-//! A master hands its role over before it stops, and enough of the grace period is left for the server to save its data.
+//! A master tries to hand its role over before it stops. The attempt ends early enough to leave part of the grace period for the
+//! server to save its data.
 
 use std::io::{self, Write as _};
 use std::net::SocketAddr;

@@ -1,4 +1,5 @@
-//! What the operator reads from `/status`: incidents since the agent started, free space in the data directory, and pacing.
+//! What the operator reads from `/status`: incidents since the agent started, free space in the data directory, and for how long
+//! writes were delayed to stay within the memory limit.
 
 use std::collections::BTreeMap;
 use std::io;

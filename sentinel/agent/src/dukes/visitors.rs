@@ -1,4 +1,5 @@
-//! Finds the Dukes' addresses in the local server's `CLIENT LIST`, which works without DNS and without their Service.
+//! Finds the Dukes' addresses in the local server's `CLIENT LIST`, which works without DNS and without their Service. A server with
+//! many clients is not asked, because the command would stall it.
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};

@@ -1,6 +1,7 @@
 //! Disconnects applications that reach the master on the pod's address instead of through the gate.
 //!
-//! The gate cannot hold their replies. Connections on loopback stay: the gate's own look the same, and `kubectl exec` needs them.
+//! The gate cannot hold their replies. This applies only in the mode `Exclusive`, and not to replicas or the group's own programs.
+//! Connections on loopback stay too: the gate's own look the same, and `kubectl exec` needs them.
 
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;

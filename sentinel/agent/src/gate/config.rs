@@ -1,6 +1,6 @@
 //! The gate's configuration file: a JSON object that the operator keeps in the data pods' ConfigMap.
 //!
-//! It is a file rather than an option so that the class can change without a restart.
+//! It is a file rather than an option so that a group can turn synchronous replication on or off without a restart.
 
 use std::fs;
 use std::io::{self, ErrorKind};

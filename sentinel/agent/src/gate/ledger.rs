@@ -1,9 +1,9 @@
-//! The release rule: which replies may leave. A state machine without I/O.
+//! Decides which of the replies that the gate holds may be sent to their clients. A state machine without I/O.
 //!
-//! A reply carries the [`Ticket`] of the first `INFO` request that the gate sends to its own server after reading the reply.
-//! That request's answer is the reply's position: the server had executed nothing beyond it. A reply is released when enough
-//! other members have reported that position. They need not still have it: a member that lost its data is no witness in an
-//! election until it has caught up.
+//! A reply carries the [`Ticket`] of the first `INFO` request that the gate sends to its own server after reading the reply. That
+//! request's answer is the reply's position: the server had executed nothing beyond it. A reply is released when enough other
+//! servers of the group have reported that position. They need not still have it: an election does not count a server that lost its
+//! data until it has caught up. A server that has not been master in the session needs no such confirmation.
 //!
 //! A ledger covers one session: the time for which the server's data only grew. After a restart, a full sync or anything that
 //! could hide one, a position says nothing about earlier replies, so their connections close without them.

@@ -47,7 +47,7 @@ pub(super) enum Redirect {
 }
 
 /// The server's own login at its master, with which the gate reads the other servers' offsets. It can run `INFO`, and already
-/// goes to every address of the group. The agent's password never leaves the pod.
+/// goes to every address of the group. The gate sends the agent's password only to the local server.
 #[derive(Clone, Default, Eq, PartialEq)]
 pub(super) struct Login {
     pub(super) user: String,

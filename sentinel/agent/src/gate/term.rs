@@ -1,8 +1,9 @@
-//! Tracks each term of the server as master: fetches the Dukes' authorisation while it lasts, and then redirects clients to the new
-//! master.
+//! Tracks each term of the server as master: while it lasts, fetches from the Dukes which replicas can confirm a write and how many
+//! must. Afterwards it redirects clients to the new master.
 //!
 //! Services route to a former master for a second or two. The gate holds those connections until a majority of the Dukes names
-//! another master, and then forwards them to that one's gate, in rounds like the [relay](crate::relay).
+//! another master, and then forwards them to that one's gate, in rounds like the [relay](crate::relay). If they name none within
+//! five seconds, the connections go to the local server.
 
 use std::net::IpAddr;
 use std::time::Duration;

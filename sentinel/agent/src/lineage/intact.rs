@@ -1,8 +1,8 @@
 //! Tracks the run IDs of the server's processes since its last crash.
 //!
-//! A crash loses writes that were only in memory, and a clean stop does not. A clean stop therefore leaves a marker file with those
-//! run IDs. If one of these processes was seen to have caught up, the data has every write that the server ever acknowledged. The
-//! marker is removed before the next start, so that a crash leaves none.
+//! A crash loses writes that were only in memory, and a clean stop does not. A clean stop at a known replication offset therefore
+//! leaves a marker file with those run IDs. If the operator saw one of these processes caught up, the data has every write that the
+//! server ever acknowledged. The marker is removed before the next start, so that a crash leaves none.
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};

@@ -1,8 +1,9 @@
 //! Which server processes have served the data, and whether their writes reached the disk.
 //!
-//! A process without a complete AOF is recorded as unsaved as soon as it is master or in sync, and as saved only after its final
-//! snapshot. So every kind of crash leaves the record, and later clean stops keep it. The operator reports a master that follows an
-//! unsaved process as a data loss. A sync from a master replaces the data, and so clears the record.
+//! A process without a complete AOF is recorded as unsaved as soon as the agent sees it as master or in sync, and as saved only
+//! after its final snapshot. So a crash leaves the record without a further write, and later clean stops keep it. The operator
+//! reports a data loss if a master started from the files of an unsaved process. A sync from a master replaces the data, and so
+//! clears the record.
 
 use std::fs;
 use std::path::Path;

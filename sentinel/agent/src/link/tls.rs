@@ -1,8 +1,8 @@
 //! The agent's TLS client for Dukes and other pods. Its own HTTP port presents the same certificate.
 //!
-//! The agent encrypts whenever its server has `tls-replication` on, and also until the server has reported that setting. No network
-//! event can downgrade it to plaintext. It asks the server instead of reading a file, because when a group turns TLS off, its Dukes
-//! stop accepting TLS before the mounted files change.
+//! In a group that has a certificate, the agent encrypts whenever its server has `tls-replication` on, and also until the server
+//! has reported that setting. No network event can downgrade it to plaintext. It asks the server instead of reading a file, because
+//! when a group turns TLS off, its Dukes stop accepting TLS before the mounted files change.
 //!
 //! Like the Dukes, it accepts a certificate from the group's CAs with one of the group's names, even if that has expired.
 

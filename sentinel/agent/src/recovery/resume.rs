@@ -1,8 +1,9 @@
 //! Lets a server with an AOF rejoin by partial resync after a clean shutdown.
 //!
-//! An AOF stores no replication offset, but the RDB file that the server saves at shutdown does. So the server loads that file
-//! and then enables the AOF again, which rewrites it. Until the rewrite ends, new writes are not durable on this replica. The same
-//! holds after the full sync that this replaces, but not for a server that may start as master: that one loads its AOF.
+//! An AOF stores no replication offset, but the RDB file that the server saves at shutdown does. So the server loads that file and
+//! then enables the AOF again, which rewrites it. Until the rewrite ends, new writes are not durable on this replica. A full sync
+//! would have the same gap. A server that may start as master must not have it, so the agent does this only if another master has
+//! the data.
 
 use std::sync::Arc;
 use std::time::Duration;

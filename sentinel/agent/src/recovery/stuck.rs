@@ -1,7 +1,8 @@
 //! Kills a server that the Dukes have replaced as master but cannot demote. The supervisor restarts it as a replica.
 //!
-//! A server that is stalled or running a script is killed at once: on resuming, it would acknowledge writes that the new master
-//! does not have. A master that has not been replaced is never killed, however long it is busy.
+//! The new master must be known to have the server's data. A server that is stalled or running a script is then killed at once: on
+//! resuming, it would acknowledge writes that the new master does not have. Any other gets 30 seconds to step down. This module
+//! never kills a master that has not been replaced, however long it is busy.
 
 use std::net::IpAddr;
 use std::time::Duration;

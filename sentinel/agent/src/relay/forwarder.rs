@@ -1,4 +1,5 @@
-//! Forwards a master's clients from the pod's idle container, after the agent was killed together with its server.
+//! Forwards a master's clients from the pod's container that runs `duke-agent idle`, after the agent was killed together with its
+//! server.
 //!
 //! The agent stays connected to a Unix socket, on which it sends a [`Report`] while its server is a master with replicas. The
 //! kernel closes that connection when the agent dies. The next agent connects before it starts a server, and the forwarder

@@ -2,7 +2,8 @@
 //!
 //! The group's programs must reach this particular server. A Duke, operator or replica that was forwarded to the new master would
 //! mistake it for this one. In plaintext they are recognised by the user in their first login. With TLS the login is hidden, so SNI
-//! decides: they connect by IP address and send no server name, while clients of the Service send a host name.
+//! decides: they connect by IP address and send no server name, while clients of the Service send a host name. A TLS application
+//! that sends none is therefore taken for one of them, and reaches the local server.
 
 use std::io;
 

@@ -2,7 +2,8 @@
 //!
 //! The Dukes disconnect a master's clients when they demote it. A client that reconnects through the Service within three seconds
 //! may reach the same server, and would get `READONLY` forever. The [relay](crate::relay) forwards such clients, but not those that
-//! use TLS without SNI or arrived before it had the address. This module disconnects the rest once the Service has moved.
+//! use TLS without SNI or arrived before it had the address. This module disconnects the rest once the Service has had time to
+//! move, and again for a minute whenever the server rejects a write.
 
 use std::path::PathBuf;
 use std::time::Duration;

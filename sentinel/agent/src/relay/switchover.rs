@@ -2,7 +2,8 @@
 //!
 //! The Dukes disconnect all clients when they demote the master, and a replica answers writes with `READONLY` even while it is
 //! paused. A client that reconnects at once would get that error before the agent could react. So the agent listens first: it
-//! connects new clients to its own server while that is master, and holds them from the demotion until a successor is known.
+//! connects new clients to its own server while that is master, and holds them from the demotion until a successor is known, for a
+//! few seconds at most. It does not do this in Cluster mode, where the server redirects clients itself.
 
 use std::net::SocketAddr;
 use std::sync::Arc;

@@ -1,4 +1,7 @@
-//! Forwards one connection byte for byte, and closes it between two requests when its round ends, so that no reply is lost.
+//! Forwards one connection byte for byte, and closes it when its [round](super::rounds) ends.
+//!
+//! It closes between two requests, so that no reply is lost, but waits at most a second for pending ones. Where it cannot follow
+//! the RESP framing, as with TLS, it takes a short silence after a reply to mean that none is pending.
 
 use std::io;
 use std::time::Duration;

@@ -3,7 +3,8 @@
 //! After a forced deletion, the kubelet can start a pod on the volume that its predecessor is still using. The new server would
 //! sync from the old one and replace the AOF that the old one writes to.
 //!
-//! The lock is on the directory itself. It needs no space, and on NFS it is local to the node, so a lost node cannot hold it.
+//! The lock is on the directory itself. It needs no space, and on NFS it is local to the node, so a lost node cannot hold it. There
+//! it does not exclude a server on another node. On a file system without locks, the server starts unprotected.
 
 use std::fs::{File, TryLockError};
 use std::io;

@@ -1,4 +1,4 @@
-//! Requests a switchover from a master that cannot write to its disk, if a replica would do better.
+//! Requests a switchover from a master that cannot write to its disk, if a replica has enough free space.
 //!
 //! The Dukes keep such a master, because it still serves reads. Replicas receive the same writes and usually have volumes of the same
 //! size, so one that has not failed yet may be about to. Only its agent knows how much space it has left.

@@ -1,8 +1,9 @@
 //! Lets a replica serve reads without a master only while it has a whole data set.
 //!
-//! A server that restarted empty would report every key as missing to clients that still reach it. The supervisor therefore starts it
-//! with `replica-serve-stale-data no`. Keeping that value would fail reads on every replica during each switchover, so it is lifted
-//! after the first sync, and set again for a full sync, which can break off and leave the server empty.
+//! A server that restarted empty would report every key as missing to clients that still reach it. The supervisor therefore starts
+//! it with `replica-serve-stale-data no`. Keeping that value would fail reads on every replica during each switchover, so it is
+//! lifted after the first sync, and set again for a full sync, which can break off and leave the server empty. The agent leaves the
+//! directive alone if the configuration sets it, or if a script starts the server.
 
 use std::time::Duration;
 

@@ -1,10 +1,12 @@
 //! Watches a server that has stopped answering: reports it to the Dukes while it computes, and fences it once they replace it.
 //!
-//! From outside, `KEYS` looks like a frozen process. The agent can distinguish the two by the main thread's state and CPU time.
+//! From outside, a slow command such as `KEYS` looks like a frozen process. The agent can distinguish the two by the main thread's
+//! state and CPU time.
 //!
 //! A replaced master that resumes answers every request that waits in its sockets before a Duke can demote it, and those writes are
-//! lost. Only killing it prevents that. So the agent suspends it at once, and kills it as soon as the new master is known to have the
-//! data. Without that proof it may hold the last copy, and resumes with a queued command that disconnects its clients.
+//! lost. Only killing it prevents that. So the agent suspends a replaced master that has stalled for 400 ms, and kills it as soon
+//! as the new master is known to have the data. Without that proof it may hold the last copy, and resumes after two seconds, if
+//! possible with a queued command that disconnects its clients.
 
 use std::convert::Infallible;
 use std::future::pending;

@@ -2,8 +2,8 @@
 //!
 //! A server reads that file only at startup, and the kubelet updates it up to a minute after a password change. A server that
 //! started in between would keep the old passwords until the operator corrected them. A user is changed only if the server has
-//! exactly the passwords of the previous file, so the agent never overwrites the operator's newer ones. The set of users, their
-//! permissions and `nopass` are left to the operator.
+//! exactly the passwords of the previous file, so the agent keeps newer ones that the operator has already set. The set of users,
+//! their permissions and `nopass` are left to the operator.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;

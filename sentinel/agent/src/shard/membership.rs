@@ -1,8 +1,9 @@
 //! Compares the server's view of the cluster with that of its shard's master, and decides the steps that make it a member. Does no
 //! I/O.
 //!
-//! The Dukes forget unreachable servers when they promote a replica, so that an abandoned master cannot depose its successor. Such
-//! an identity must never return: its server is restarted, and only a server that was never a member sends `MEET`.
+//! When the Dukes promote a replica, they have the cluster forget unreachable servers, so that an abandoned master cannot depose
+//! its successor. Such an identity must never return: a former member that the master no longer lists sends no `MEET`, and is
+//! restarted with a new identity.
 
 use std::iter;
 use std::time::Duration;

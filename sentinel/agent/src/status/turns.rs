@@ -1,4 +1,5 @@
-//! Lets one server of a group fork at a time, and lets a replica lag only while enough others are in sync. Does no I/O.
+//! Gives one server of a group at a time the turn to fork. A replica may also lag, which means to apply no writes during its fork,
+//! but only while enough others are in sync. Does no I/O.
 //!
 //! The master's agent decides, because it sees every replica. A turn expires unless its holder renews it, so a new master needs no
 //! state from its predecessor.

@@ -1,4 +1,5 @@
-//! Keeps the container below its memory limit, because on cgroup v2 an OOM kill takes the agent with the server.
+//! The memory guard: measures the container, and acts before it reaches its memory limit, because on cgroup v2 an OOM kill takes
+//! the agent with the server.
 //!
 //! The guard has a thread of its own, so that the agent's other work cannot delay it. It sets no `RLIMIT_DATA`: that limit counts
 //! address space, and would abort a server that only reserves a buffer.

@@ -2,7 +2,9 @@
 //!
 //! A server loads only the file that `appendonly` selects, however old that is: an AOF that was disabled a year ago, or none at
 //! all, instead of a snapshot from a minute ago. It then overwrites the other file with what it loaded. The agent therefore sets
-//! `appendonly` from the files that exist, and the operator later applies the spec's value to the running server.
+//! `appendonly` from the files that exist, and the operator later applies the spec's value to the running server. It cannot do so
+//! if the command sets `--appendonly` itself. A server that a script starts takes no options, and gets the RDB file
+//! [as an AOF](crate::persistence::stand_in) instead.
 //!
 //! | Files | The server loads |
 //! |---|---|

@@ -2,7 +2,7 @@
 //!
 //! A replay repeats all allocations within seconds, so defragmentation cannot keep up as it did then. When a replay nears the
 //! limit, the agent has a server load only the beginning of the AOF and save that as the new base, which loads without
-//! fragmentation. It repeats this until the rest fits.
+//! fragmentation. It repeats this until the rest fits. After too many attempts, the server loads the AOF as it is.
 //!
 //! A file counts the attempts, because the kernel may kill the whole container first. The AOF is complete at every moment.
 

@@ -1,4 +1,4 @@
-//! Reads replication offsets: the local server's after each batch of replies, and the members' until they have caught up.
+//! Reads replication offsets: the local server's after each batch of replies, and the replicas' until they have caught up.
 //!
 //! `INFO` adds nothing to the replication stream and works during a pause, which `WAIT` after a dummy write would not.
 

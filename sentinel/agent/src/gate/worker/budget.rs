@@ -1,4 +1,5 @@
-//! Bounds the bytes that the gate buffers. A connection without room stops reading, so the server's own buffer limits apply.
+//! Bounds the bytes that the gate buffers: a shared budget, and a small amount beyond it that each connection always gets. A
+//! connection without room stops reading, so the server's own buffer limits apply.
 
 use std::cell::Cell;
 

@@ -1,4 +1,5 @@
-//! One client's connection to the local server. Requests pass at once, and replies wait for their ticket.
+//! One client's connection to the local server. Replies wait until the [ledger](crate::gate::ledger) releases them. Requests pass
+//! at once, except while replies are overdue or the connection is about to be closed.
 
 use std::collections::VecDeque;
 use std::future::poll_fn;

@@ -1,9 +1,10 @@
-//! The safety rule: while the gate holds replies, only the ledger of a reply's own session releases it, and only by a sample
-//! that was requested after the reply was read. A state machine without I/O or a clock.
+//! Enforces the gate's safety rule: while the gate holds replies, only the ledger under which a reply was read releases it, and
+//! only by a replication offset that was requested from the server after the reply was read. A state machine without I/O or a
+//! clock.
 //!
-//! A reply therefore gets the ticket of the next request, never of the one in flight. A transition that drops or replaces the
-//! [ledger](crate::gate::ledger) returns [`Signal::Abort`], so a later ledger cannot release the replies that remain. A timeout
-//! stops requests or ends a session, but releases nothing.
+//! A reply therefore gets the ticket (the number) of the next `INFO` request, never of the one in flight. A transition that drops
+//! or replaces the [ledger](crate::gate::ledger) returns [`Signal::Abort`], so a later ledger cannot release the replies that
+//! remain. A timeout holds back clients' requests or closes their connections, but releases nothing.
 
 #[cfg(test)]
 mod tests;

@@ -1,4 +1,5 @@
-//! The agent's connection to the forwarder. The agent runs the same if the forwarder is missing, restarts or stalls.
+//! The agent's connection to the forwarder. The agent also runs if the forwarder is missing or restarts. A stalled one delays the
+//! server's start by three seconds.
 
 use std::convert::Infallible;
 use std::io;

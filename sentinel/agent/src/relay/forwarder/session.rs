@@ -1,7 +1,8 @@
-//! One period of forwarding, from an agent's death until clients stop arriving.
+//! One period of forwarding, from an agent's death until clients stop arriving or a time limit passes.
 //!
-//! The server's ports stay closed until most Dukes report another master, because refused connections are their evidence. The
-//! gate's ports open at once and hold clients until then. Each port leads to its counterpart, so no client bypasses a gate.
+//! The server's ports stay closed until most Dukes report another master, because refused connections are their evidence that the
+//! server is dead. The gate's ports open at once and hold clients until then. Each port leads to its counterpart in the new
+//! master's pod, so no client bypasses a gate.
 
 use std::future::pending;
 use std::io;

@@ -1,8 +1,9 @@
 //! Fits `maxmemory-clients` and `maxclients` to the memory that the data leaves.
 //!
-//! The configured `maxmemory-clients` is meant for large requests and replies, but the server also counts each connection's
-//! fixed buffers against it, and would evict ordinary clients. The agent therefore adds room for those, and has the server refuse
-//! connections for which there is none. It also lowers the limit while a request of that size would kill a replica.
+//! The configured `maxmemory-clients` is meant for large requests and replies, but the server also counts each connection's fixed
+//! buffers against it, and would evict ordinary clients. The agent therefore adds room for those, and has the server refuse
+//! connections for which there is none. It also lowers the operator's default `maxmemory-clients` while a request of that size
+//! would exhaust a replica's memory. It leaves a configured `maxclients` alone.
 
 use std::time::Duration;
 

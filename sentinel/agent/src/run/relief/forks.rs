@@ -1,4 +1,5 @@
-//! Staggers AOF rewrites and default snapshots across a group. The master's agent gives one server at a time the turn to fork.
+//! Staggers AOF rewrites and default snapshots across a group. The master's agent gives one server at a time the turn to fork. A
+//! server forks without it if its rewrite is urgent, or if that agent does not answer.
 //!
 //! All servers of a group receive the same writes, so their own triggers would make them fork together. The agent takes over the
 //! scheduling of rewrites unless the configuration sets it. Snapshots stay enabled, and the agent starts them slightly early. It

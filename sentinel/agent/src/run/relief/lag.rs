@@ -1,7 +1,8 @@
-//! Keeps a replica from applying writes while its fork is short of memory, so that the master need not wait.
+//! Keeps a replica from applying writes while its fork is short of memory, so that the master's writes need not be delayed.
 //!
 //! The paused replica keeps receiving the writes, and applies all of them at once when the pause expires. It discards them if its
-//! link to the master closes first. It therefore lags only while the master's agent has another replica in sync.
+//! link to the master closes first. It therefore lags only while the master's agent confirms that enough other replicas are in
+//! sync. If the writes grow too large to apply, the agent closes the link itself, and the replica needs a full sync.
 
 use std::time::Duration;
 

@@ -3,7 +3,8 @@
 //! The agent only lets a pause expire. `CLIENT UNPAUSE` would also end the pause of a switchover or a fence, and lose acknowledged
 //! writes.
 //!
-//! A replica's agent pauses the master too, unless the replica may [lag](super::lag).
+//! A replica's agent pauses the master too, unless the replica may [lag](super::lag). No pause is sent to a Valkey version whose
+//! clients could hang after it, or to Redis during a slot migration, which it would cancel.
 
 use std::io;
 use std::sync::Arc;

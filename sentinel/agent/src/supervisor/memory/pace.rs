@@ -1,7 +1,8 @@
 //! Computes how long writes wait while a fork or a full sync uses up the free memory. Does no I/O.
 //!
 //! The free memory is a budget that is released at a steady rate, so that it lasts until the work is expected to end. Whenever the
-//! container uses more than has been released, writes wait until the budget has caught up.
+//! container uses more than has been released, writes wait until the budget has caught up. Each delay is capped, so that clients do
+//! not time out.
 
 #![expect(
     clippy::cast_precision_loss,

@@ -1,4 +1,5 @@
-//! Finds the TCP connections whose peers take no data, and borrows their sockets from the server.
+//! Finds the TCP connections whose peers take no data, and duplicates the server's descriptors for them, so that the agent can
+//! reset them.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
