@@ -1,4 +1,5 @@
-//! Integrates with init systems: notifies systemd or Upstart of readiness and shutdown, and implements `daemonize`.
+//! Integrates with init systems in standalone mode: notifies systemd or Upstart of readiness and shutdown, and implements
+//! `daemonize`.
 //!
 //! To daemonize, Duke starts a second copy of itself. The first process exits successfully once the second serves clients, or with
 //! a failure status if the second could not start.

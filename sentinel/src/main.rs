@@ -1,4 +1,4 @@
-//! The `duke` program: reads its arguments, sets up logs and the runtime, and runs.
+//! The `duke` program: reads its arguments, runs Duke on a single-threaded runtime, and flushes the log before it exits.
 
 use std::io::{Write as _, stderr, stdout};
 use std::path::Path;

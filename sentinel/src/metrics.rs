@@ -1,4 +1,4 @@
-//! Serves the engine's metrics over HTTP, without authentication.
+//! Serves the engine's metrics over HTTP in managed mode, without authentication.
 //!
 //! The server shares Duke's thread, and scrapers must not be able to slow that down. Connections are therefore rate-limited, and
 //! the text is cached for a second.

@@ -1,7 +1,7 @@
 //! Starts Duke in managed or standalone mode, and runs it until a signal or `SHUTDOWN`.
 //!
-//! Startup reads the configuration, passwords and state, and then opens all listeners. Only after that does Duke write a file or
-//! contact a peer. A second Duke on a busy port therefore exits without side effects.
+//! Startup reads the configuration, passwords and state, and then opens all listeners. Only after that does Duke write its state or
+//! contact a peer. A second Duke on a busy port therefore exits without changing any file but its log.
 
 use std::fs;
 use std::path::Path;

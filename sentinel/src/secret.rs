@@ -1,4 +1,5 @@
-//! Reads passwords from a directory with one file per user, the layout of a mounted Secret.
+//! Reads the passwords of managed mode from a directory with one file per user, the layout of a mounted Secret. Clients' passwords
+//! are stored as hashes, in one more file.
 //!
 //! The directory is read at startup and then polled, because the kubelet updates it when the Secret changes. A trailing line break,
 //! which editors and `echo` add, is not part of a password.

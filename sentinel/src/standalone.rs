@@ -1,7 +1,7 @@
 //! Starts Duke in standalone mode, from a sentinel.conf that Duke also rewrites with its state.
 //!
 //! The order is that of Redis Sentinel: read the configuration, change the directory and open all listeners. Only then are the PID
-//! file and the state written, so a second process with the same configuration fails without overwriting them.
+//! file and the state written, so a second process with the same configuration fails at a busy TCP port without overwriting them.
 
 use std::fs::{self, OpenOptions};
 use std::io::{Write as _, stderr};

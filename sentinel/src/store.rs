@@ -2,10 +2,12 @@
 //!
 //! This module decides when a state is durable, and does not interpret it. Writes run outside the event loop, so a slow disk delays
 //! only what depends on them. A crash at any moment leaves the old or the new state, both in a sentinel.conf that users also edit
-//! (`rewrite`) and in the private file of managed mode (`mirror`). A state that need not survive a power loss counts as durable
-//! once it is in the page cache (`boot`).
+//! (`rewrite`) and in the private file of managed mode (`mirror`). The exception is a state in managed mode that the Duke could
+//! recover from its peers. It counts as durable once it is in the page cache, and the file is discarded if the machine stops before
+//! it is synced (`boot`).
 //!
-//! A Duke that forgot a vote could vote twice, so a damaged file is a fatal error and is never treated as an empty state.
+//! A Duke that forgot a vote could vote twice, so a private file with no intact copy of the state is a fatal error and is not
+//! treated as an empty state. A sentinel.conf has no checksum that would show such damage.
 
 mod boot;
 mod instance;

@@ -2,8 +2,8 @@
 //! and the other sentinels, and stores its state in `sentinel.conf`.
 //!
 //! This file holds the state, dispatches inputs to the submodules, and runs the timers. The failover rules are in
-//! [`crate::group`]. A master is processed only when an input or a timer concerns it, so the cost depends on activity
-//! and not on the number of masters.
+//! [`crate::group`]. A master is processed only when an input or a timer concerns it, so most inputs cost the same
+//! however many masters there are. Some work, such as writing the file, visits them all.
 //!
 //! `docs/duke/compatibility.md` lists where the behaviour differs from Redis Sentinel's, and why.
 

@@ -5,7 +5,8 @@
 //!
 //! - Authenticated members of a managed group have their own [`Lane`] (queue), which is served first.
 //! - All other connections share a time slice per iteration of the runtime, and then yield to links, timers and members.
-//! - Among those, clients that send much wait for clients that send little. In standalone mode, only this rule protects votes.
+//! - Among those, clients that send much wait for clients that send little. In standalone mode, other sentinels request votes as
+//!   ordinary clients, so only this rule protects votes.
 
 use std::future::poll_fn;
 use std::mem;

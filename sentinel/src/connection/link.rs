@@ -1,8 +1,8 @@
-//! Outgoing connections to data servers and other Dukes.
+//! Outgoing connections to data servers and other sentinels.
 //!
 //! A link connects once, pipelines commands and forwards every reply. The driver decides when to connect, what to send and when to
-//! give up, and matches replies to commands. A link reports why it ended and never reconnects. Commands that are unsent when a link
-//! is dropped are never sent.
+//! give up, and matches replies to commands. A link that ends by itself, for example because connecting timed out, reports why. It
+//! never reconnects. Commands that are unsent when a link is dropped are never sent.
 
 use std::io;
 use std::net::SocketAddr;

@@ -1,4 +1,6 @@
 //! Raises the open file limit, and reduces `maxclients` to fit it, so that clients cannot use up the descriptors that links need.
+//!
+//! That need is estimated once, at startup. No descriptors are reserved for masters that are added later.
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tracing::warn;

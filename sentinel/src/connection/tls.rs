@@ -1,8 +1,9 @@
 //! Builds the TLS configuration for incoming and outgoing connections from the `tls-*` directives.
 //!
 //! It selects the trusted CAs and Duke's own certificate, and limits the duration and number of client handshakes. The files are
-//! read at startup and again when they change ([`watch`]). A server or sentinel must present a certificate from a trusted CA. As in
-//! Redis Sentinel, any name in it is accepted, because servers are known by address. Managed mode can require specific names.
+//! read at startup and again when they change ([`watch`]). On an outgoing TLS connection, the server or sentinel must present a
+//! certificate from a trusted CA. As in Redis Sentinel, any name in it is accepted, because servers are known by address. Managed
+//! mode can require specific names, and accepts expired certificates there so that expiry alone does not stop failover.
 
 mod files;
 mod key;

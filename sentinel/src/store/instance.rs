@@ -1,7 +1,8 @@
-//! Ties a state file to the instance that wrote it.
+//! Ties a state file to the instance that wrote it, which the environment variable `DUKE_INSTANCE` names in managed mode.
 //!
-//! A Duke restored from a backup of another one would have its ID and its master, and send the copy's clients to the original group.
-//! The instance is stored in a comment, so that earlier releases still read the file.
+//! A Duke restored from a backup of another one would have its ID and its master, and send the restored group's clients to the
+//! original group. A state is therefore ignored if both it and this process have an instance name, and the names differ. The name
+//! is stored in a comment, so that earlier releases still read the file.
 
 /// The environment variable that names this instance. It must stay the same across restarts.
 const VARIABLE: &str = "DUKE_INSTANCE";

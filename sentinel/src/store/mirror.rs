@@ -2,11 +2,14 @@
 //!
 //! Each half is a whole number of blocks, and contains the state, a write counter and a checksum. A new state overwrites one half
 //! and is synced, without changing the directory or the file's length. It is then copied to the other half without a sync. The next
-//! state overwrites that copy first, so the only half that is known to be on disk is never at risk.
+//! state overwrites that copy first, so the only half that is known to be on disk is never at risk. A process's first write, a
+//! state that outgrows its half and a failed overwrite replace the whole file atomically instead.
 //!
 //! Reading selects the newest intact half. A torn write, which was not acknowledged, leaves the previous state. Damage to one half
 //! leaves the same state in the other. An older state can return unnoticed only if the synced half is damaged and power fails
 //! before the kernel has written the copy.
+//!
+//! A caller may also skip the sync. A power loss can then lose the state or tear both halves, which `boot` guards against.
 
 use std::fs::OpenOptions;
 use std::io;

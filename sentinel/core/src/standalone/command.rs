@@ -1,7 +1,8 @@
 //! Checks and dispatches client commands in standalone mode, and implements the short ones such as `AUTH` and `HELLO`.
 //!
 //! Each command is checked for its arity, authentication and ACL permissions. Read-only commands are answered without
-//! waiting for the disk, unless the reply would name a master that is not durable yet.
+//! waiting for the disk, unless the reply would name a master that is not durable yet, or follows a reply that is
+//! waiting. `SENTINEL CKQUORUM` also waits if no recent write has shown whether the disk works.
 //!
 //! Error texts, reply shapes and field order follow Redis Sentinel, because clients, tools and its own test suite
 //! depend on them.

@@ -2,7 +2,7 @@
 //!
 //! The rules are in [`crate::group::leadership`]. This module supplies their timeouts and voters, persists epochs and
 //! votes, and publishes the events. A leader needs the votes of a majority of all known sentinels, and of at least the
-//! quorum.
+//! quorum. A plain `SENTINEL FAILOVER` starts a new epoch without an election.
 
 use std::time::Duration;
 

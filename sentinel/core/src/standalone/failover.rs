@@ -4,7 +4,8 @@
 //! commands for the servers, and announces the new master. Redis Sentinels may be monitoring the same servers.
 //!
 //! Valkey 9's sentinel uses the server's own `FAILOVER` command for a switchover. That keeps writes paused for up to a
-//! second, until the replica next acknowledges its offset. Duke queries both servers instead.
+//! second, until the replica next acknowledges its offset. Duke instead pauses writes with `CLIENT PAUSE`, and polls
+//! both servers' offsets.
 
 mod courtesy;
 mod following;

@@ -1,8 +1,9 @@
 //! Sends and handles hello messages, through which sentinels discover each other and learn of failovers.
 //!
 //! Hellos are published on every monitored server, and sent directly to the known sentinels. As in Redis Sentinel, any
-//! sender joins the group, and a master with a higher configuration epoch replaces the known one. Implausibly high
-//! epochs are ignored.
+//! sender joins the group, and a master with a higher configuration epoch replaces the known one. Hellos with an
+//! invalid address or ID, and implausibly high epochs, are ignored. While this Duke's master is down, it may also adopt
+//! a [rival](crate::group::rival) that others name for the same epoch.
 
 pub(super) mod duplicate;
 pub(super) mod repeat;

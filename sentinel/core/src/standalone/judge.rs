@@ -1,8 +1,9 @@
 //! Failure detection in standalone mode, and the handling of servers' `INFO` replies.
 //!
 //! An instance is subjectively down (`S_DOWN`) if it has been silent for `down-after-milliseconds`. So is a master that
-//! keeps reporting itself as a replica. This Duke then asks the other sentinels, and the master is objectively down
-//! (`O_DOWN`) once a quorum agrees. `INFO` replies also reveal restarts, role changes and new replicas.
+//! keeps reporting itself as a replica. While a master is subjectively down, this Duke asks the other sentinels, and
+//! the master is objectively down (`O_DOWN`) once a quorum agrees. `INFO` replies also reveal restarts, role changes
+//! and new replicas.
 
 use std::time::Duration;
 

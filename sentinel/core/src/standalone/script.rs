@@ -2,6 +2,7 @@
 //!
 //! The limits are Redis Sentinel's. At most 16 scripts run at once, each for at most a minute. A script that exits with
 //! status 1 or is killed gets up to ten attempts. The first retry follows after 30 seconds, and the delay then doubles.
+//! If the queue exceeds 256 scripts, the oldest waiting one is dropped.
 
 use std::{collections::VecDeque, time::Duration};
 

@@ -2,7 +2,9 @@
 //! failover.
 //!
 //! This module also decides whether the server is subjectively down. Any server is down after `down-after-milliseconds`
-//! of silence. A master is also down if it has become a replica, or loads for too long after a restart.
+//! of silence. A master is also down if it has reported itself as a replica for that long, or at once if it
+//! unexpectedly restarts as one. If `master-reboot-down-after-period` is set, so is a master that loads for longer than
+//! that after a restart.
 
 pub(super) mod order;
 mod reconf;

@@ -1,8 +1,8 @@
 //! Client sessions in standalone mode: each client's user, subscriptions and queued commands.
 //!
 //! A client's commands are answered in order. If one must wait, for example for a file or a DNS lookup, that client's
-//! later commands are queued while other clients continue. The queues are bounded, and a client that exceeds the limit
-//! is disconnected.
+//! later commands are queued while other clients continue. A client whose queue gets too long is disconnected. So is
+//! one of the largest holders if the queues of several clients together take too much memory.
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},

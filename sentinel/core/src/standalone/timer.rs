@@ -1,7 +1,7 @@
 //! Scheduling for standalone mode: timers, and a queue of the work that the current input has caused.
 //!
-//! Timers are kept sorted, so thousands of idle masters cost nothing. Periodic requests are aligned so that they are
-//! sent in batches, and initial connections are spread out.
+//! Timers are kept sorted, so finding those that are due does not scan thousands of masters. Periodic requests are
+//! aligned so that they are sent in batches, and initial connections are spread out.
 
 mod period;
 

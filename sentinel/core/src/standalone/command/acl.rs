@@ -1,6 +1,7 @@
 //! The `ACL` command, which inspects and changes users at runtime.
 //!
-//! Every change revokes the driver's permission to answer clients from its cache, so that new rules apply at once.
+//! The [driver](crate::driver) answers master lookups from a cache, for clients whose ACL permissions were checked
+//! earlier. Every change to the users revokes that for all clients, so that new rules apply at once.
 
 mod file;
 

@@ -1,6 +1,6 @@
 //! `SENTINEL CONFIG GET` and `SET`, for this Duke's own options.
 //!
-//! `SET` validates all options before it changes any, and replies once the configuration file is written.
+//! `SET` validates all options before it changes any, and replies `OK` once the configuration file is written.
 
 use std::collections::BTreeSet;
 

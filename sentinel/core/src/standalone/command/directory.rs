@@ -1,8 +1,9 @@
-//! Maintains the cached replies to `SENTINEL GET-MASTER-ADDR-BY-NAME`, which the driver sends without calling the
-//! engine.
+//! Maintains the cached replies to `SENTINEL GET-MASTER-ADDR-BY-NAME`, which the [driver](crate::driver) sends without
+//! calling the engine.
 //!
 //! A master is listed only once its address is on disk, because clients will write to it. A client is *trusted* to be
-//! answered from the cache only if it has the permission, has no outstanding request, and expects ordinary replies.
+//! answered from the cache only if it has the ACL permission, has no outstanding request, and expects ordinary replies.
+//! No client is trusted if any of this Duke's commands is renamed.
 
 use duke_resp::{Bytes, Frame};
 

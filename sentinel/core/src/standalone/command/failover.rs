@@ -1,8 +1,9 @@
 //! `SENTINEL FAILOVER`, which replaces a master on request, and `SENTINEL RESET`, which forgets what was discovered
 //! about it.
 //!
-//! A plain failover needs no votes, while `COORDINATED` holds an election first. Commands that would close a master's
-//! connections wait while a master change is half done.
+//! A plain failover needs no votes, while `COORDINATED` holds an election first. `SENTINEL RESET`, `REMOVE` and `SET`
+//! can close the connections to a master's servers. They wait while a master change is half done, because they could
+//! leave writes paused or the group without a master.
 
 use std::time::Duration;
 

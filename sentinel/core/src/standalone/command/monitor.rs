@@ -1,6 +1,7 @@
 //! `SENTINEL MONITOR` and `SENTINEL REMOVE`, which start and stop the monitoring of a master.
 //!
-//! Both reply only once the configuration file has been written.
+//! Both reply `OK` only once the configuration file has been written. If that fails they return an error, but the
+//! change stays applied.
 
 use duke_resp::Frame;
 

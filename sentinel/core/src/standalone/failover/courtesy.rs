@@ -1,8 +1,9 @@
 //! Retries a role change without the optional commands that the server rejects.
 //!
 //! A server that denies `CONFIG REWRITE` or `CLIENT KILL` can still be promoted, but one rejected command aborts the
-//! whole transaction. The transaction is then sent again without it, and the missing permission is logged once per
-//! server. If a master rejects it for lack of memory, it is sent again with writes paused.
+//! whole transaction. The transaction is then sent again without it if the role change is still needed, and the missing
+//! permission is logged once per server and command. If a master rejects the transaction for lack of memory, it is sent
+//! again with writes paused.
 
 use duke_resp::{Bytes, Frame};
 

@@ -1,7 +1,8 @@
 //! The last stage of a failover, in which the leader points the other replicas at the new master.
 //!
-//! At most `parallel-syncs` replicas resync at a time, so that the rest can serve reads. When `failover-timeout`
-//! expires, all remaining ones are repointed at once.
+//! At most `parallel-syncs` replicas resync at a time, so that the rest can serve reads. A replica that does not name
+//! the new master within ten seconds no longer counts against that limit. When `failover-timeout` expires, the
+//! remaining ones that are connected are repointed at once.
 
 use crate::{
     standalone::{

@@ -1,7 +1,9 @@
 //! Repoints servers that do not replicate from the master, in standalone mode.
 //!
 //! [`repointing`] selects the servers, with grace periods like Redis Sentinel's. They are shorter while a majority of
-//! the sentinels names the same master. No server is repointed unless that master is healthy.
+//! the sentinels names this Duke's master, and for ten seconds after this Duke has promoted it. No server is selected
+//! unless that master is up and has recently reported itself as a master. The last stage of a failover sends its
+//! commands through this module too, without these checks.
 
 use std::time::Duration;
 

@@ -1,4 +1,5 @@
-//! Aborts a server's own `FAILOVER` command when no sentinel is supervising it any more.
+//! Aborts a server's own `FAILOVER` command when it has lasted longer than `failover-timeout`, or before this Duke
+//! changes the server's role.
 //!
 //! The sentinel that started it may have died or been outvoted. Until it is aborted, the server blocks client writes
 //! and rejects role changes.

@@ -1,5 +1,6 @@
 //! A fast path for hellos that repeat the previous one, as nearly all do. They are recognised by comparing bytes,
-//! without being parsed in full.
+//! without being parsed in full. With `resolve-hostnames`, other sentinels' hellos are not cached, because a name may
+//! resolve differently next time.
 //!
 //! An election for one master changes the current epoch in the hellos about all others. A hello still counts as a
 //! repeat if this Duke already knows that epoch.

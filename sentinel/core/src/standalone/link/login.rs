@@ -2,8 +2,9 @@
 //!
 //! If a password is configured, `AUTH` is the first command on a connection, and monitoring starts only once it is
 //! accepted. A peer that rejects it counts as unreachable, because its address may have been reused. There are two
-//! exceptions: a server process that accepted us before, and a sentinel that has no password when this Duke effectively
-//! has none either. Without a configured password, every peer is accepted.
+//! exceptions: a server whose run ID shows that it is the process that accepted us before, and a sentinel that has no
+//! password, if this Duke has no `sentinel-pass` and its own `default` user is `nopass`. Without a configured password,
+//! no `AUTH` is sent and monitoring starts at once.
 
 use std::collections::BTreeMap;
 

@@ -1,7 +1,8 @@
 //! Merges the entries of a server that is reachable under several addresses.
 //!
 //! A server may have a virtual IP address and its own, or a Service's and a pod's. It reports the same run ID at both.
-//! Keeping one entry ensures that it is never told to replicate from itself.
+//! With two entries, it could be told to replicate from itself. They are merged once both have answered `INFO`, but not
+//! during a failover, which refers to servers by their entries.
 
 use super::Master;
 use crate::standalone::{Standalone, server::Server};

@@ -1,7 +1,8 @@
 //! Sentinels without an address. Redis Sentinel sets a peer's port to 0 when another ID announces its address, and keeps it in
 //! sentinel.conf. Such entries raise the majority without ever voting.
 //!
-//! The peer may be running elsewhere, so it is removed only when it sends no hello and nothing suggests a partition.
+//! The peer may be running elsewhere, so it is removed only when nothing suggests a partition: it has sent no hello for three
+//! periods while this Duke was subscribed, and the remaining sentinels are all reachable and form a quorum.
 
 use crate::standalone::{Standalone, master::Master};
 

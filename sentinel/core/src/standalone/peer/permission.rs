@@ -1,4 +1,7 @@
 //! Checks before an outage that the other sentinels' ACLs let this Duke request votes.
+//!
+//! A sentinel is checked periodically if this Duke has a password to log in with, or if that sentinel has denied a
+//! request. A denial is logged, and `SENTINEL CKQUORUM` reports it.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
 //! The periods and timeouts of standalone mode. They have Redis Sentinel's names and defaults, and `SENTINEL DEBUG` can
-//! change them.
+//! change them. `TILT-TRIGGER` and `TILT-PERIOD` have no effect, because Duke has no TILT mode.
 
 use std::time::Duration;
 
