@@ -2,8 +2,8 @@
 //! has failed. The operator supplies the list of Dukes (the roster) and of data servers (nodes). Nothing is discovered.
 //!
 //! The engine performs no I/O and reads no clock. Its driver passes in events and the time, and polls for outputs, so
-//! the simulator runs the same code as production. Outputs that others rely on, such as a vote or the address of a new
-//! master, are held back until the state behind them has been written.
+//! the simulator runs the same code as production. Outputs that others rely on, such as a vote, or the reply that sends
+//! a client to a new master, are held back until the state behind them has been written.
 //!
 //! This file holds the state, dispatches inputs and computes the next deadline. The decisions are in the submodules,
 //! and in [`crate::group`] where standalone mode shares them. [`Managed::advance`] runs them in order. A failover
@@ -18,10 +18,11 @@
 //!
 //! | Term | Meaning |
 //! |---|---|
+//! | Agent | The process that supervises a data server in its pod, and reports on it to the Dukes |
 //! | Generation | The number of times the operator has bootstrapped the group. Masters are ordered by generation, then epoch |
 //! | Election state | The epochs, last vote and master. A Duke that lacks it (`memory` is false) must recover it before voting |
 //! | History, position | A replication ID; the point at which a server's data ends along the group's successive IDs |
-//! | Set aside | Detached from its master during an election, so that it confirms no more writes: see [`crate::info::aside`] |
+//! | Set aside | Detached from its master by an elected leader, so that it confirms no more writes: see [`crate::info::aside`] |
 //! | Witness | A server that still has every write that it confirmed. Failovers need `witnesses` of them; 0 disables this |
 
 pub(crate) mod address;

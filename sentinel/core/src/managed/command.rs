@@ -2,10 +2,13 @@
 //! submodules implement `SENTINEL` and `DUKE`.
 //!
 //! This module also decides when a reply may be sent. A reply that acknowledges a change or grants a vote waits until
-//! the state is durable, and so does one that names a master not yet on disk. Other replies do not wait, so that a slow
-//! disk does not make this Duke look dead.
+//! the state is durable, and so does a request for the master while that master is not yet on disk. If the disk is
+//! failing, the client that asks for such a master is disconnected, except that `DUKE STATUS` answers without it.
+//! Errors, and the replies to `PING`, `INFO`, `AUTH`, hellos and other Dukes' questions whether the master is down,
+//! wait only for earlier replies on their connection, so that a slow disk does not make this Duke look dead.
 //!
-//! Error texts, reply shapes and field order match Redis Sentinel, because clients and tools depend on them.
+//! In the commands that Redis Sentinel also has, error texts, reply shapes and field order follow Redis Sentinel's,
+//! because clients and tools depend on them.
 
 mod duke;
 mod order;

@@ -2,8 +2,8 @@
 //! calling the engine.
 //!
 //! This module keeps that cache, the directory, up to date, and decides which clients may be answered from it. The
-//! directory is empty while a new master is not yet on disk. Clients would write to that master, and a crash could
-//! erase the record of it.
+//! directory is empty while a new master is not yet on disk, so that the engine can hold the reply. Clients would
+//! otherwise write to that master, and a crash could erase the record of it.
 
 use std::{net::SocketAddr, time::Duration};
 

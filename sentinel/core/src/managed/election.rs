@@ -7,8 +7,9 @@
 //! cannot write its state file, could vote twice, so it neither stands nor votes. A candidate must be a member and hold
 //! the same [roster](crate::group::roster) as the voter.
 //!
-//! In a failover, the candidate also names the server that it would promote. A voter refuses if it knows that this
-//! server is far behind and better data may still become available.
+//! In a failover, the candidate also names the server that it would promote. A voter refuses if its own observations
+//! show that promoting this server would lose data that is still available, or worth waiting for. `failover::objection`
+//! has the exact rules.
 
 use std::{net::SocketAddr, time::Duration};
 

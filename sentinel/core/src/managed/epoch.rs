@@ -1,8 +1,8 @@
 //! Rejects implausibly high epochs and generations from other Dukes.
 //!
 //! Both numbers only grow, so accepting one near the maximum would leave no room for another election or bootstrap. A
-//! single Duke can therefore advance them by at most [`STEP`]. A larger jump needs recent hellos from a majority.
-//! [`Horizon`] implements that rule.
+//! single Duke can therefore advance them by at most [`STEP`] at a time. A larger jump needs recent hellos from a
+//! majority. [`Horizon`] implements that rule.
 
 use crate::{
     group::ballot::epoch::Horizon,

@@ -2,8 +2,9 @@
 //! expect.
 //!
 //! An event that contains addresses is rendered for each [`Audience`], so that every subscriber receives addresses that
-//! it can reach, and is repeated for each alias of the master. Events wait for earlier writes of the state file, so
-//! `+switch-master` never names a master that is not on disk.
+//! it can reach, and is repeated for each alias of the master. Clients of the external port receive only events about
+//! servers that have an external address. Events wait for earlier writes of the state file, so `+switch-master` never
+//! names a master that is not on disk.
 
 use std::{collections::BTreeSet, net::SocketAddr};
 

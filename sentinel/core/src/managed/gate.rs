@@ -2,7 +2,8 @@
 //! confirmed the writes.
 //!
 //! Clients of a group with gates must connect to the gates' ports instead of the servers' own. This module substitutes
-//! those ports in announced addresses, and publishes events when they change, so that clients reconnect.
+//! those ports in the addresses announced to internal clients, and publishes events when they change, so that clients
+//! reconnect.
 
 use std::net::SocketAddr;
 

@@ -1,7 +1,7 @@
 //! Applies the [DNS names](crate::group::hostnames) that internal clients receive in place of IP addresses.
 //!
-//! Clients cache addresses, so a changed name is published as `+switch-master` or `+slave`. Duke itself always connects
-//! by IP address.
+//! Clients cache addresses, so a server's changed name is published as `+switch-master` or `+slave`. Duke itself always
+//! connects by IP address.
 
 use std::net::SocketAddr;
 

@@ -5,8 +5,9 @@
 //!
 //! - The master is *down* if it has been silent for too long, or has lost its role. The quorum must agree.
 //! - The master is *gone* if its process has exited or refuses connections. This needs no timeout, but a firewall can
-//!   also refuse connections. A majority must therefore agree, even if the quorum is lower, and the replicas must
-//!   confirm that replication has stopped.
+//!   also refuse connections. A majority must therefore agree, even if the quorum is lower, and the replicas that were
+//!   connected to the master must confirm that replication has stopped. If there is no such replica, the timeout
+//!   applies.
 
 use std::{net::SocketAddr, time::Duration};
 

@@ -2,8 +2,9 @@
 //! request.
 //!
 //! The set of peers follows the operator's [roster](crate::group::roster), and a hello from an unlisted Duke never adds
-//! one. From the peers' hellos, this module determines when a new roster is committed, and whether a majority names the
-//! same master as this Duke. Repointing depends on that majority, so that a partitioned Duke cannot undo a failover.
+//! one. From the peers' hellos, this module determines when a new roster is committed, that is, held by a majority of
+//! the previous one. It also determines whether a majority names the same master as this Duke. Repointing servers at
+//! the master normally needs that majority, so that a partitioned Duke cannot undo a failover.
 
 pub(super) mod hello;
 mod recovery;

@@ -2,8 +2,8 @@
 //!
 //! A server's latest `INFO` is not enough to decide a failover. It does not show whether the process has restarted, has
 //! ever synced with the current master, or was master before. [`Node`] keeps these facts across replies, and
-//! invalidates an `INFO` when a reconnect or role change may have made it outdated. This file only keeps state. The
-//! submodules [`poll`] and [`host_probe`] send the requests.
+//! invalidates an `INFO` when a reconnect or role change may have made it outdated. This file only keeps state.
+//! [`poll`] requests `INFO`, [`host_probe`] probes a silent master's host, and [`super::link`] sends `PING`.
 
 mod arrival;
 mod hearsay;

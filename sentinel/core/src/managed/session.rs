@@ -3,8 +3,9 @@
 //! There are four [levels of access](Right), and each includes the ones before it:
 //!
 //! - Any client can discover the master. It needs a password only if client passwords are configured.
-//! - A server's agent can report on its server, and request a switchover away from it.
-//! - Another Duke can request votes and send hellos.
+//! - A server's agent can read the state of the group, report on its server, and request a switchover. Agents share one
+//!   password, so Duke does not check which server an agent belongs to.
+//! - Another Duke can request votes, send hellos and recover its election state.
 //! - The operator can run every command.
 //!
 //! Clients and the operator authenticate with `AUTH`, and Dukes and agents by challenge and response. The external port

@@ -2,7 +2,7 @@
 //! start with `duke`.
 //!
 //! This module converts between text and [`Settings`], and performs no I/O. An unknown or invalid directive is an
-//! error. The operator renders the file from the same types, so Duke can always parse what the operator writes.
+//! error. The operator formats the file itself, and its tests check that [`parse`] accepts the result.
 
 use std::{
     net::{IpAddr, Ipv4Addr},

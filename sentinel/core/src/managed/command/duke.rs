@@ -3,7 +3,9 @@
 //!
 //! Each subcommand requires a [`Right`], and none is available on the external port. Membership lists and bootstraps
 //! carry a version or generation, and an outdated one is rejected with `STALE`. A delayed or repeated command therefore
-//! cannot undo a newer one.
+//! cannot undo a newer one, with two exceptions: a Duke without election state accepts any version of the list of
+//! Dukes, and a list with the current version still sets the quorum and the Dukes' addresses. `DUKE EXTERNAL` has no
+//! version.
 
 use std::{
     collections::BTreeSet,

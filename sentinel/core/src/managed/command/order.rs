@@ -1,8 +1,9 @@
 //! Requests for a switchover: `SENTINEL FAILOVER`, `DUKE SWITCHOVER`, `DUKE HANDOVER` and `DUKE DISKFULL`.
 //!
 //! This module validates a request and starts an election, so that even a requested switchover needs a majority of the
-//! Dukes. `OK` means that the switchover has started, not that it has finished. The commands differ in who may send
-//! them, in their preconditions, and in their reply when a switchover is already running.
+//! Dukes. `OK` means that the election has started or, for a `DUKE` request without a target, that a master change is
+//! already running. The switchover can still fail. The commands differ in who may send them, in their preconditions,
+//! and in their reply when a switchover is already running.
 
 use std::net::{IpAddr, SocketAddr};
 

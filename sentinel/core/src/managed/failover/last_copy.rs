@@ -4,12 +4,12 @@
 //! and can crash it before the restarted servers have resynced. A replica is safe from that workload until it is
 //! promoted. The Dukes therefore delay the election until it has completed a `BGSAVE`, so that it restarts with the
 //! data after any later crash. Saving after the promotion would be too late: the retried command would kill the server,
-//! and the forked child with it.
+//! and the forked child with it. The election proceeds without the snapshot if that fails or times out.
 //!
 //! A failover is not delayed if two replicas have the data, if the replica keeps an AOF, or if the master is merely
-//! unresponsive. In a group of two the replica is always the last copy, so a first crash is delayed only if a single
-//! command could have caused it. A server answers no `PING` while a command fills its memory, so the time since its
-//! last reply shows whether that is possible.
+//! unresponsive. With only two servers the replica is always the last copy, so the failover is delayed only if the
+//! crash may recur: an earlier master crashed within [`REPEAT_WINDOW`], or a single command could have exhausted this
+//! one's memory. A server answers no `PING` during such a command, so a reply shortly before the crash rules that out.
 
 use std::{net::SocketAddr, time::Duration};
 

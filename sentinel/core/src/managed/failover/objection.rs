@@ -3,11 +3,12 @@
 //! A candidate that has just restarted, or was partitioned, may not have seen a replica fall behind, and would lose
 //! data by promoting it. Each voter therefore checks the nominee against its own observations:
 //!
-//! | The voter's view of the master | The voter objects if the nominee |
-//! |---|---|
-//! | Up | Is far behind, since the master still has all the data |
-//! | Down, and the nominee or another replica has not reported since | Is far behind, and the master may still have more |
-//! | Down, and they have reported | Is not the voter's own choice, and must wait, or is far behind and unfit or outranked |
+//! - If the master is up, the voter objects to a nominee that is far behind, since the master still has all the data.
+//! - If the master is down, but the voter lacks current `INFO` from the nominee or awaits it from another replica, it
+//!   objects to a nominee that is far behind if the master has returned with more data, or is still being waited for.
+//! - If the master is down and the voter has that `INFO`, it accepts the server that it would choose itself. It objects
+//!   to another nominee that must [wait for a server with more data](super::reserve), and to one that is far behind and
+//!   either cannot be promoted or has less data than another server.
 //!
 //! A voter has no objection if it knows no master, or if the nominee is not among its servers.
 
@@ -34,7 +35,7 @@ struct Nominee<'a> {
 }
 
 impl Managed {
-    /// Whether this Duke objects to promoting `nominee`. The module's table gives the rules.
+    /// Whether this Duke objects to promoting `nominee`. The module's documentation gives the rules.
     pub(crate) fn objects_to(&self, nominee: SocketAddr) -> bool {
         let Some(group) = self.durable.master.map(|master| self.group_view(master)) else {
             return false;

@@ -1,9 +1,10 @@
 //! Repoints servers at the master with `REPLICAOF`: replicas after a master change, restarted servers, and former
-//! masters. [`repointing`] decides which of them are due.
+//! masters. [`crate::group::repointing`] decides which of them are due. Cluster mode sends
+//! [other commands](crate::managed::shard).
 //!
-//! A partitioned Duke with an outdated view could otherwise demote the real master. A Duke therefore repoints only
-//! while its master is healthy, no election is running, and a majority of the Dukes names the same master. In a group
-//! without witnesses, the leader that has just promoted the master need not wait for that majority.
+//! A partitioned Duke with an outdated view could demote the real master. A Duke therefore repoints only while its
+//! master is healthy, it knows of no running election, and a majority of the Dukes names the same master. In a group
+//! without witnesses, the leader that promoted the master needs no such majority for the first two seconds.
 
 use std::{net::SocketAddr, time::Duration};
 

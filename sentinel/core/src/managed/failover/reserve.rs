@@ -1,13 +1,15 @@
-//! Decides when a failover waits for a server that may have more data than the best candidate, but cannot be promoted
-//! now. Such data is called a reserve.
+//! Decides when a failover waits for a server that may have more data than the best candidate for promotion, but cannot
+//! be promoted itself now. Such data is called a reserve.
 //!
 //! Waiting costs availability, and promoting a candidate that lags loses writes. The outcome therefore depends on the
-//! candidate's [`Lag`] and on the group's [`Durability`]. The table gives the least lag at which a candidate waits:
+//! candidate's [`Lag`] and on the group's [`Durability`]. In increasing order, the lag is `Slight` (up to about a
+//! second of writes), `Unknown`, or `Far` (several seconds). The first matching row gives the least lag at which a
+//! candidate waits:
 //!
 //! | The server that may have more data | `Async` | `Bounded` |
 //! |---|---|---|
 //! | A replica whose `INFO` is outstanding | `Slight` | `Slight` |
-//! | A server that is loading a full sync or its snapshot | `Far` | `Unknown` |
+//! | A server that is loading a full sync or its snapshot, unless its priority is 0 | `Far` | `Unknown` |
 //! | An unreachable replica | `Far`, for `failover-timeout` | `Unknown` |
 //! | A replica that failed a promotion or was passed over | Never waits | `Unknown` |
 //! | Any other: a current or former master, never seen, priority 0, or only its AOF | Never waits | `Far` |

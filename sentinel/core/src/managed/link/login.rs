@@ -6,7 +6,8 @@
 //! data server therefore counts as a member only if it accepts the group's password, and a Duke only if it
 //! [proves](proof) that it knows the Dukes' password.
 //!
-//! A peer that rejects the login is treated as unreachable. Its error is kept for the log and `DUKE STATUS`.
+//! A peer that rejects the login is treated as unreachable, although a master's `maxclients` error can count as a
+//! [sign of life](crate::managed::node::saturation). The peer's error is kept for the log and `DUKE STATUS`.
 
 mod password;
 mod proof;

@@ -1,8 +1,9 @@
 //! Tags each outgoing request with its purpose.
 //!
 //! The purpose selects the handler for the reply, and decides whether the request waits for the state file. Repointing
-//! and ordinary hellos wait until the master that they name is durable. Monitoring must not wait, or a slow disk would
-//! make healthy peers look dead.
+//! commands and hellos wait until the master that they name is durable, except the hellos in which a leader announces
+//! its own promotion of a server, which durable votes already back. Monitoring must not wait, or a slow disk would make
+//! healthy peers look dead.
 
 use duke_proof::Nonce;
 

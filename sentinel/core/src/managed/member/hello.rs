@@ -1,9 +1,10 @@
 //! Hello messages, with which each Duke announces its epochs, its master and its roster to the others: once a second,
-//! and immediately after a change.
+//! and immediately after the master or the roster has changed.
 //!
-//! This is how the result of a failover spreads. A Duke adopts the master in a member's hello if that has a newer
-//! generation or epoch. A Duke without election state neither sends hellos nor adopts a master from one, and must
-//! [recover](super::recovery) first.
+//! This is how the result of a failover spreads. A Duke adopts the master in a member's hello if that master has a
+//! newer generation or epoch, and the numbers are plausible. If hellos name different masters for the same epoch, it
+//! adopts the one that a majority names. A Duke without election state neither sends hellos nor adopts a master from
+//! one, and must [recover](super::recovery) first.
 //!
 //! Hellos are sent directly to each Duke over its authenticated link. Redis Sentinel also relays them through the data
 //! servers, which managed mode does not do.

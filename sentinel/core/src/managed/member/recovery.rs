@@ -1,8 +1,10 @@
 //! Recovers the election state of a Duke that starts without a state file, as every new pod does.
 //!
 //! Such a Duke does not know the current master or which epochs are used, so it must not vote. It sends `DUKE RECOVER`
-//! to its peers until a majority of the roster has answered, or the only peer in a group of two. Those Dukes overlap
-//! with every majority that has elected a leader, so their highest epoch covers all completed elections.
+//! to its peers until a majority of the roster has answered, or the only peer in a group of two. An answer counts only
+//! if the peer has election state and holds the same roster, and one peer must know that this roster is committed.
+//! Those Dukes overlap with every majority that has elected a leader, so their highest epoch covers all completed
+//! elections.
 //!
 //! The Duke adopts that epoch, the newest master and the strictest durability settings. It then becomes ready, and
 //! votes only in later epochs. If too few peers have election state, the operator must bootstrap the group.

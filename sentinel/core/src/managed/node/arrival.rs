@@ -2,7 +2,8 @@
 //!
 //! A replica can connect to a new master and lose it again between two `INFO` requests. Its `INFO` then shows how long
 //! the link has been down, but not to which master, and only by its own clock. The reliable evidence is that its data
-//! changed while it had no other source. This module tracks whether it could have had one.
+//! changed, or that it connected for the first time, while it had no other source. This module tracks whether it could
+//! have had one.
 
 use crate::info::Info;
 

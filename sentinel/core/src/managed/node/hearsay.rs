@@ -2,7 +2,8 @@
 //!
 //! A replica that this Duke cannot reach may be dead, or may still be replicating. Only the master knows which. The
 //! offset that the replica acknowledged is a lower bound, and the master's offset when it stopped listing the replica
-//! is an upper bound. If the master then fails, these bounds decide whether the failover waits for that replica.
+//! is an upper bound, unless the master lists an unknown address, which could be that replica's. If the master then
+//! fails, these bounds decide whether the failover waits for that replica.
 
 use std::net::SocketAddr;
 

@@ -2,8 +2,8 @@
 //!
 //! A server answers nothing while it forks or runs a slow command, and replacing it would cost more than waiting. While
 //! the master is silent, this Duke therefore opens TCP connections to its host, polls the replicas to see whether their
-//! offsets still advance, and records `BUSY` replies and the agent's reports. Each such sign is a
-//! [veto](crate::group::veto), which extends the timeout by a bounded amount.
+//! offsets still advance, and records `BUSY` replies and the agent's reports that the process is using CPU. Each such
+//! sign is a [veto](crate::group::veto), which extends the timeout by a bounded amount.
 
 use std::{net::SocketAddr, time::Duration};
 

@@ -3,8 +3,9 @@
 //! A restarted replica may lack writes that it confirmed before the restart, and its `INFO` does not show that: the
 //! link is reported as up shortly before the missing data arrives. A process therefore counts as a witness, a server
 //! that vouches for confirmed writes in a failover, only once it has reached an offset that the master reported after
-//! the process was first seen. The result is persisted in [`Durable::caught_up`](crate::Durable::caught_up), and passed
-//! on to Dukes that recover their state.
+//! the process was first seen. In groups with witnesses, the result is persisted in
+//! [`Durable::caught_up`](crate::Durable::caught_up), and passed on to Dukes that recover their state. A Duke also
+//! accepts a process that a leader has set aside, because that leader has checked it.
 
 use super::{Node, Nodes};
 use crate::info::Info;

@@ -2,7 +2,8 @@
 //!
 //! A server in its expected role is polled once a second, and more often while it is syncing or the master is failing
 //! or being replaced. The replies reveal restarts, role changes and the replication history. What cannot be learned
-//! again after the master has died is persisted: its run ID, the history, and which replicas had caught up.
+//! again after the master has died is persisted: its run ID, the history and, in groups with witnesses, which replicas
+//! had caught up.
 
 use std::{net::SocketAddr, ops::Range, time::Duration};
 

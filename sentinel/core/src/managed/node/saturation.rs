@@ -4,7 +4,8 @@
 //! writes, because no Duke could connect to demote it. The rejection therefore counts as a sign of life.
 //!
 //! Without TLS, the server sends an error before it closes the connection. With TLS it only closes it, just as a proxy
-//! in front of a dead server would, so a replica must confirm that the master is running.
+//! in front of a dead server would, so a replica must confirm that the master is running. The same applies to a master
+//! that is already marked as down, which may have restarted.
 
 use std::{net::SocketAddr, time::Duration};
 

@@ -1,9 +1,9 @@
 //! Encodes in a server's `masteruser` setting that a Duke has detached it from its master in Cluster mode.
 //!
-//! Cluster mode rejects `REPLICAOF`. A user that does not exist stops replication just as well, whichever master gossip
-//! assigns, and every Duke can read the setting. The value holds the address that the server would follow outside
-//! Cluster mode, whether its writes are paused, and the ping period and user to restore:
-//! `detached,127.0.0.1:1,paused,10,replica`.
+//! Cluster mode rejects `REPLICAOF`. A user that does not exist keeps a disconnected replica from replicating just as
+//! well, whichever master gossip assigns, and every Duke can read the setting. The value holds the unused address at
+//! which `REPLICAOF` would have pointed the server outside Cluster mode, whether its writes are paused, and the ping
+//! period and user to restore: `detached,127.0.0.1:1,paused,10,replica`.
 
 use std::{fmt, net::SocketAddr};
 

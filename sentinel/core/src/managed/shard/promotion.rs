@@ -3,9 +3,13 @@
 //!
 //! The cluster follows the master with the highest config epoch, and those epochs are not ordered like the Dukes'
 //! epochs. A server that an earlier leader promoted unnoticed could therefore depose its successor and erase the
-//! successor's writes. To prevent that, a leader first disconnects earlier leaders from the servers that it can reach,
-//! and its promotion sends `CLUSTER FORGET` for those that it cannot reach. A leader that has been disconnected from a
-//! server needs a new election to promote it.
+//! successor's writes. To prevent that, a leader that may have had such a predecessor first disconnects the other Dukes
+//! from the servers that it can reach. A leader that has been disconnected from a replica needs a new election to
+//! promote it.
+//!
+//! The promotion also sends `CLUSTER FORGET` for the shard's servers that could outrank the new master: unreachable
+//! ones that may be masters or may yet become one, and reachable masters other than the one that the promoted server
+//! follows.
 
 use std::net::SocketAddr;
 

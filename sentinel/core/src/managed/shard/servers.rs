@@ -1,5 +1,5 @@
-//! Keeps each server's view of the cluster and its replication login, which Cluster mode reads together with every
-//! `INFO`.
+//! Keeps each server's view of the cluster and its [replication login](super::login), which Cluster mode reads together
+//! with every `INFO`.
 //!
 //! With these, the module rewrites the `INFO` to what the server would report outside Cluster mode, so that the
 //! ordinary failover rules apply unchanged. It also detects servers that others have removed with `CLUSTER FORGET`,

@@ -3,7 +3,8 @@
 //!
 //! A resharding step moves a set of slots into or out of the shard. While it runs, the owner of those slots is
 //! uncertain. A server that is promoted with the wrong slots erases their keys, on itself or on the other shard.
-//! Promotions therefore wait until the operator closes the step, or this Duke has seen it finish.
+//! Promotions therefore wait until the operator closes the step, or this Duke has seen it finish. Only a master that
+//! was paused for a switchover may resume meanwhile, because it keeps the slots that it has.
 
 use std::borrow::Cow;
 

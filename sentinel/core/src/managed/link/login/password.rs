@@ -1,10 +1,12 @@
 //! The active passwords of managed mode, and their rotation.
 //!
 //! Pods see a changed Secret at different times. When all of a user's passwords are replaced at once, the previous ones
-//! therefore stay valid for [`OVERLAP`], so that members do not reject each other meanwhile.
+//! therefore stay valid for [`OVERLAP`], so that members do not reject each other meanwhile. Another change or a
+//! restart ends that period early. Duke tries the data servers' previous passwords even after [`OVERLAP`].
 //!
 //! A user can also have several passwords, for a rotation in steps. A password that is removed while another one stays
-//! is revoked immediately. Changes to the clients' passwords always apply immediately.
+//! is revoked immediately. Changes to the clients' passwords always apply immediately. No change affects connections
+//! that have already logged in.
 
 use std::{collections::BTreeSet, fmt, time::Duration};
 
