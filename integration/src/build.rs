@@ -99,7 +99,7 @@ impl Recipe {
 }
 
 /// Where the programs of a cluster lie.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub struct Programs {
     /// etcd.
     pub etcd: PathBuf,

@@ -8,6 +8,7 @@ pub mod discover;
 pub mod load;
 pub mod message;
 pub mod misbehave;
+pub mod pod;
 pub mod probe;
 pub mod run;
 pub mod verb;

@@ -24,6 +24,7 @@ pub(crate) mod cgroup;
 mod control;
 mod credential;
 pub mod diary;
+mod existing;
 mod forward;
 mod furnish;
 mod machine;
@@ -109,6 +110,8 @@ pub struct Cluster {
     folder: PathBuf,
     nodes: usize,
     programs: Arc<Programs>,
+    /// Only an [existing](Self::existing) cluster has one.
+    given_kubeconfig: Option<PathBuf>,
 }
 
 impl Cluster {
@@ -217,6 +220,7 @@ impl Cluster {
             folder,
             nodes: manifest.nodes,
             programs: Arc::new(programs.clone()),
+            given_kubeconfig: None,
         };
         match cluster.ready().await {
             Ok(()) => Ok(Some(cluster)),
@@ -243,6 +247,7 @@ impl Cluster {
             folder,
             nodes: manifest.nodes,
             programs: Arc::new(programs),
+            given_kubeconfig: None,
         })
     }
 
@@ -294,6 +299,7 @@ impl Cluster {
             folder,
             nodes: settings.nodes,
             programs: Arc::new(programs),
+            given_kubeconfig: None,
         };
         let manifest = Manifest {
             name: settings.name.to_string(),

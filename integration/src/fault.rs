@@ -8,7 +8,7 @@ use std::{fmt::Write as _, fs, iter, process::Stdio, time::Duration};
 
 use anyhow::{Context, Result, ensure};
 use k8s_openapi::api::core::v1::Pod;
-use kube::{Api, api::DeleteParams};
+use kube::{Api, ResourceExt as _, api::DeleteParams};
 use rustix::process::Signal;
 use tokio::process::Command;
 
@@ -93,6 +93,15 @@ impl Container {
     }
 }
 
+/// The name of the container that `kubectl` means by a pod's name.
+pub(crate) fn main_container(pod: &Pod) -> Result<String> {
+    pod.annotations()
+        .get("kubectl.kubernetes.io/default-container")
+        .or_else(|| Some(&pod.spec.as_ref()?.containers.first()?.name))
+        .cloned()
+        .context("a pod has a container")
+}
+
 /// Faults of processes in containers.
 impl Cluster {
     /// Kills a pod's server: signal 9.
@@ -156,22 +165,18 @@ impl Cluster {
 
     /// The same of a pod that was just read.
     pub(crate) fn container_of(&self, found: Pod) -> Result<Container> {
+        let name = main_container(&found)?;
         let pod = found.metadata.name.unwrap_or_default();
         let uid = found.metadata.uid.context("a pod has an identity")?;
         let spec = found.spec.context("a pod has a spec")?;
         let node = spec
             .node_name
             .with_context(|| format!("{pod} is on no node yet"))?;
-        let annotations = found.metadata.annotations.unwrap_or_default();
-        let name = annotations
-            .get("kubectl.kubernetes.io/default-container")
-            .or_else(|| Some(&spec.containers.first()?.name))
-            .context("a pod has a container")?;
         let statuses = found.status.unwrap_or_default().container_statuses;
         let id = statuses
             .into_iter()
             .flatten()
-            .find(|status| status.name == *name)
+            .find(|status| status.name == name)
             .and_then(|status| status.container_id)
             .with_context(|| format!("container {name} of {pod} has not started"))?;
         let id = id

@@ -84,6 +84,9 @@ enum Verb {
     /// Records acknowledged writes without timeouts, until SIGTERM.
     #[command(hide = true)]
     Witness(client::witness::Options),
+    /// Runs a client in a pod of the cluster that `TESTBED_KUBECONFIG` names.
+    #[command(hide = true)]
+    InPod(client::pod::Options),
     /// Shows it all: a cluster, the operator, a master that dies and is replaced.
     Demo {
         /// Use the cluster of this kubectl context instead of one of our own.
@@ -278,6 +281,7 @@ async fn act(name: &str, verb: Verb) -> Result<ExitCode> {
         Verb::Client(verb) => verb.run().await?,
         Verb::Misbehave(options) => Box::pin(client::misbehave::run(options)).await?,
         Verb::Witness(options) => client::witness::run(options).await?,
+        Verb::InPod(options) => return Ok(verdict(client::pod::run(options).await?)),
         Verb::Demo { context, record } => {
             demo::run(name, context.as_deref(), record.as_deref()).await?;
         }

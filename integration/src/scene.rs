@@ -19,7 +19,7 @@ use kube::{
 use pipeline_model::api::{Pipeline, label};
 use serde_json::{Value, json};
 
-use crate::cluster::Cluster;
+use crate::{cluster::Cluster, servers};
 
 mod command;
 mod manifest;
@@ -224,7 +224,12 @@ impl Scene {
             .await
     }
 
-    async fn apply_pipeline(&self, name: &str, metadata: Value, spec: Value) -> Result<()> {
+    async fn apply_pipeline(&self, name: &str, metadata: Value, mut spec: Value) -> Result<()> {
+        if let Some(image) = servers::given_image()
+            && spec["pipeline"]["image"].is_null()
+        {
+            spec["pipeline"]["image"] = image.into();
+        }
         let object = json!({
             "apiVersion": "kubernetes.lol/v1", "kind": "Pipeline",
             "metadata": metadata, "spec": spec,

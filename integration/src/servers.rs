@@ -109,10 +109,23 @@ pub fn stand_in() -> Result<Option<Server>> {
     found.map_err(|error| anyhow!("{STAND_IN}: {error:#}"))
 }
 
-/// The image of groups whose spec names none. Starting the cluster has reported an invalid [`stand_in`].
+/// The server image that `TESTBED_IMAGE` names, if that is set.
+#[must_use]
+pub fn given_image() -> Option<&'static str> {
+    static IMAGE: LazyLock<Option<String>> = LazyLock::new(|| env::var("TESTBED_IMAGE").ok());
+    IMAGE.as_deref().filter(|it| !it.is_empty())
+}
+
+/// The image that replaces a test's usual one. Starting the cluster has reported an invalid [`stand_in`].
+#[must_use]
+pub fn chosen_image() -> Option<&'static str> {
+    given_image().or_else(|| Some(stand_in().ok()??.image))
+}
+
+/// The image of groups whose spec names none.
 #[must_use]
 pub fn default_image() -> &'static str {
-    stand_in().ok().flatten().unwrap_or(REDIS_7_2).image
+    chosen_image().unwrap_or(REDIS_7_2.image)
 }
 
 impl Server {

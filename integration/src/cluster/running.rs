@@ -43,7 +43,8 @@ impl Cluster {
     /// The administrator's kubeconfig, valid on this machine.
     #[must_use]
     pub fn kubeconfig(&self) -> PathBuf {
-        self.folder.join("kubeconfig")
+        let given = self.given_kubeconfig.clone();
+        given.unwrap_or_else(|| self.folder.join("kubeconfig"))
     }
 
     /// The log of a machine or daemon.
@@ -91,7 +92,10 @@ impl Cluster {
     /// # Errors
     /// When the kubeconfig cannot be read.
     pub async fn client(&self) -> Result<Client> {
-        client(&self.kubeconfig()).await
+        match &self.given_kubeconfig {
+            Some(file) => Ok(Client::try_from(config(file).await?)?),
+            None => client(&self.kubeconfig()).await,
+        }
     }
 
     /// A machine by name: `host`, `node-1`, ….
@@ -99,6 +103,10 @@ impl Cluster {
     /// # Errors
     /// When there is none of this name.
     pub fn machine(&self, name: &str) -> Result<Machine> {
+        ensure!(
+            !self.is_existing(),
+            "only the testbed's own nodes can be entered"
+        );
         let anchor = self.manifest()?.anchors.get(name).copied();
         let anchor = anchor.with_context(|| format!("no machine {name} in {}", self.name))?;
         Ok(Machine {
@@ -229,11 +237,15 @@ impl Cluster {
     }
 }
 
-/// A client by a cluster's kubeconfig.
-pub(super) async fn client(kubeconfig: &Path) -> Result<Client> {
+async fn config(kubeconfig: &Path) -> Result<Config> {
     let read = Kubeconfig::read_from(kubeconfig);
     let read = read.with_context(|| format!("reading {}", kubeconfig.display()))?;
-    let mut config = Config::from_custom_kubeconfig(read, &KubeConfigOptions::default()).await?;
+    Ok(Config::from_custom_kubeconfig(read, &KubeConfigOptions::default()).await?)
+}
+
+/// A client by the kubeconfig of one of the testbed's clusters.
+pub(super) async fn client(kubeconfig: &Path) -> Result<Client> {
+    let mut config = config(kubeconfig).await?;
     // The way leads through loopback, whatever proxy the environment names.
     config.proxy_url = None;
     Ok(Client::try_from(config)?)

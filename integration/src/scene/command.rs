@@ -8,11 +8,12 @@ use kube::api::{Api, AttachParams};
 use tokio::{io::AsyncReadExt, time::timeout};
 
 use super::{Scene, patiently};
+use crate::fault::main_container;
 
 const CLIENT_POD: &str = r#"
 apiVersion: v1
 kind: Pod
-metadata: { name: client }
+metadata: { name: NAME }
 spec:
   terminationGracePeriodSeconds: 0
   automountServiceAccountToken: false
@@ -41,6 +42,15 @@ impl Scene {
     /// # Errors
     /// When it cannot be run, or prints to standard error and nothing else.
     pub async fn exec(&self, pod: &str, container: &str, command: &[&str]) -> Result<String> {
+        let [output, errors] = self.outputs(pod, container, command).await?;
+        if output.is_empty() && !errors.is_empty() {
+            bail!("{command:?} in {pod}: {}", errors.trim());
+        }
+        Ok(output.trim_end().to_owned())
+    }
+
+    /// The standard output and standard error of a command.
+    async fn outputs(&self, pod: &str, container: &str, command: &[&str]) -> Result<[String; 2]> {
         let pods: Api<Pod> = Api::namespaced(self.client.clone(), &self.namespace);
         let parameters = AttachParams::default()
             .container(container)
@@ -64,30 +74,37 @@ impl Scene {
         .with_context(|| format!("{command:?} in {pod} did not end"))?;
         out?;
         err?;
-        if output.is_empty() && !errors.is_empty() {
-            bail!("{command:?} in {pod}: {}", errors.trim());
+        Ok([output, errors])
+    }
+
+    /// Runs a command in a pod's main container, without that container's variables. Returns both outputs.
+    ///
+    /// # Errors
+    /// When it cannot be run, or does not end.
+    pub async fn run_in(&self, pod: &str, command: &[&str]) -> Result<[String; 2]> {
+        let pods: Api<Pod> = Api::namespaced(self.client.clone(), &self.namespace);
+        let found = pods.get(pod).await?;
+        if self.cluster.is_existing() {
+            let command = [&["env", "-i", "PATH=/usr/local/bin:/usr/bin:/bin"], command].concat();
+            return self.outputs(pod, &main_container(&found)?, &command).await;
         }
-        Ok(output.trim_end().to_owned())
+        let container = self.cluster.container_of(found)?;
+        let ended = timeout(LONGEST, container.command(command).output()).await;
+        let ended = ended.with_context(|| format!("{command:?} in {pod} did not end"))??;
+        Ok([&ended.stdout, &ended.stderr].map(|it| String::from_utf8_lossy(it).into_owned()))
     }
 
     /// What a server answers to `redis-cli` in a pod's main container. That ends even an empty answer with a line: whoever said
     /// less did not reach the server in time, as behind a Service whose proxies are still being told of it, and asks again.
     async fn answer(&self, pod: &str, command: &[&str]) -> Result<String> {
-        let pods: Api<Pod> = Api::namespaced(self.client.clone(), &self.namespace);
-        let container = self.cluster.container_of(pods.get(pod).await?)?;
-        let mut ends = Vec::new();
         for _ in 0..ATTEMPTS {
-            let ended = timeout(LONGEST, container.command(command).output()).await;
-            let ended = ended.with_context(|| format!("{command:?} in {pod} did not end"))??;
-            let [output, errors] =
-                [&ended.stdout, &ended.stderr].map(|it| String::from_utf8_lossy(it));
+            let [output, errors] = self.run_in(pod, command).await?;
             if !output.is_empty() {
                 return Ok(output.trim_end().to_owned());
             }
             ensure!(errors.is_empty(), "{command:?} in {pod}: {}", errors.trim());
-            ends.push(ended.status.to_string());
         }
-        bail!("{command:?} in {pod} had no answer: {ends:?}")
+        bail!("{command:?} in {pod} had no answer in {ATTEMPTS} attempts")
     }
 
     /// Asks the server of a data pod, as an ordinary client.
@@ -113,15 +130,21 @@ impl Scene {
     /// # Errors
     /// When it does not come up.
     pub async fn client_pod_on(&self, node: Option<&str>) -> Result<()> {
+        self.tool_pod("client", node).await
+    }
+
+    /// Starts such a pod under any name. Its container is `client`.
+    pub(crate) async fn tool_pod(&self, name: &str, node: Option<&str>) -> Result<()> {
+        let manifest = CLIENT_POD.replace("NAME", name);
         let node = node
             .map(|node| format!("  nodeName: {node}\n"))
             .unwrap_or_default();
         patiently("the client pod runs", Duration::from_mins(3), async || {
             // A new namespace may have no account for pods yet.
-            if self.pod("client").await.is_err() {
-                self.apply(&format!("{CLIENT_POD}{node}")).await?;
+            if self.pod(name).await.is_err() {
+                self.apply(&format!("{manifest}{node}")).await?;
             }
-            ensure!(self.pod("client").await?.ready, "not ready");
+            ensure!(self.pod(name).await?.ready, "not ready");
             Ok(())
         })
         .await

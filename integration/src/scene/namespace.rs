@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
 use k8s_openapi::api::core::v1::{Namespace, Pod};
-use kube::api::{Api, DeleteParams, ListParams, Patch, PatchParams};
+use kube::api::{Api, DeleteParams, ListParams, PostParams};
 use serde_json::json;
 
 use super::{Scene, patiently};
@@ -14,29 +14,31 @@ use crate::cluster::Cluster;
 const GOING: Duration = Duration::from_mins(5);
 
 impl Scene {
-    /// Makes the namespace `name` anew.
+    /// Recreates the namespace `name`. On an [existing](Cluster::existing) cluster that could be a user's, so the name gets a random
+    /// prefix there, and nothing is removed.
     ///
     /// # Errors
     /// When the API server refuses, or a former namespace of this name does not go away.
     pub async fn open(cluster: &Cluster, name: &str) -> Result<Self> {
-        let scene = Self {
+        let mut scene = Self {
             client: cluster.client().await?,
             namespace: name.to_owned(),
             cluster: cluster.clone(),
         };
         let namespaces: Api<Namespace> = Api::all(scene.client.clone());
-        scene.removed().await?;
-        let labels = json!({ "pod-security.kubernetes.io/enforce": "restricted" });
+        let mut labels = json!({ "pod-security.kubernetes.io/enforce": "restricted" });
+        if cluster.is_existing() {
+            scene.namespace = format!("test-{:04x}-{name}", rand::random::<u16>());
+            labels["kubernetes.lol/test"] = "true".into();
+        } else {
+            scene.removed().await?;
+        }
         let namespace = json!({
             "apiVersion": "v1", "kind": "Namespace",
-            "metadata": { "name": name, "labels": labels },
+            "metadata": { "name": scene.namespace, "labels": labels },
         });
         namespaces
-            .patch(
-                name,
-                &PatchParams::apply("integration"),
-                &Patch::Apply(&namespace),
-            )
+            .create(&PostParams::default(), &serde_json::from_value(namespace)?)
             .await
             .with_context(|| format!("making namespace {name}"))?;
         Ok(scene)

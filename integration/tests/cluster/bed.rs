@@ -11,11 +11,11 @@ use std::{
 
 use anyhow::{Context, Result, ensure};
 use integration::{
-    audit,
+    audit, client,
     cluster::{Cluster, Profile, Settings, diary, operator},
     place, process, progress,
     scene::{Scene, patiently},
-    servers::{REDIS_7_0, REDIS_7_2, REDIS_8_0, VALKEY_8_1, stand_in},
+    servers::{REDIS_7_0, REDIS_7_2, REDIS_8_0, VALKEY_8_1, chosen_image},
 };
 use k8s_openapi::api::{
     coordination::v1::Lease,
@@ -31,6 +31,7 @@ use tokio::{
 };
 
 pub(crate) mod chart;
+pub(crate) mod existing;
 mod fault;
 mod fidelity;
 mod login;
@@ -60,6 +61,8 @@ pub(crate) struct Bed {
     /// Since when it does.
     since: Instant,
     namespaces: namespaces::Reservations,
+    /// On an existing cluster, the test's first namespace, which has the pod for its clients.
+    clients: OnceLock<String>,
 }
 
 impl Drop for Bed {
@@ -86,17 +89,9 @@ static PLACES: LazyLock<Arc<RwLock<()>>> = LazyLock::new(Arc::default);
 /// The servers that a story is told with: the one that is called `usual`, or all in the long form.
 pub(crate) fn servers(usual: &str) -> impl Iterator<Item = (&'static str, &'static str)> {
     let is_told = move |(name, _): &(&str, &str)| is_long() || *name == usual;
-    // `TESTBED_SERVER` replaces the usual one.
-    let stand_in = stand_in().ok().flatten();
+    let chosen = chosen_image();
     let told = IMAGES.into_iter().filter(is_told);
-    told.map(move |(name, image)| {
-        (
-            name,
-            stand_in
-                .filter(|_| name == usual)
-                .map_or(image, |it| it.image),
-        )
-    })
+    told.map(move |(name, image)| (name, chosen.filter(|_| name == usual).unwrap_or(image)))
 }
 
 /// Tells a story with the server that is called `usual`; in the long form with every one, side by side.
@@ -130,7 +125,9 @@ impl Bed {
     pub(crate) async fn alone() -> Result<Self> {
         let guard = Arc::clone(&PLACES).write_owned().await;
         let bed = Self::at(Place::Alone { _guard: guard }).await?;
-        Scene::all_gone(&bed.cluster).await?;
+        if !bed.cluster.is_existing() {
+            Scene::all_gone(&bed.cluster).await?;
+        }
         Ok(bed)
     }
 
@@ -139,31 +136,34 @@ impl Bed {
         std::env::var("TESTBED_CLUSTER").unwrap_or_else(|_| NAME.to_owned())
     }
 
+    fn on(cluster: Cluster, place: Place) -> Self {
+        Self {
+            cluster,
+            _place: place,
+            since: Instant::now(),
+            namespaces: namespaces::Reservations::default(),
+            clients: OnceLock::new(),
+        }
+    }
+
     async fn at(place: Place) -> Result<Self> {
+        if let Some(cluster) = Cluster::existing()? {
+            existing::admit()?;
+            return Ok(Self::on(cluster, place));
+        }
         let name = Self::name();
         let mut ready = READY.get_or_init(|| Mutex::new(false)).lock().await;
         // `TESTBED_REUSE` skips rebuilding and reinstalling the operator, for work on a test alone.
         if *ready || std::env::var_os("TESTBED_REUSE").is_some() {
             let cluster = Cluster::open(&name).await?;
             Profile::from_environment()?.check(cluster.name())?;
-            return Ok(Self {
-                cluster,
-                _place: place,
-                since: Instant::now(),
-                namespaces: namespaces::Reservations::default(),
-            });
+            return Ok(Self::on(cluster, place));
         }
         let mut settings = Settings::new(&name)?;
         if let Ok(version) = std::env::var("TESTBED_KUBERNETES") {
             settings.kubernetes = version;
         }
-        let cluster = Cluster::up(&settings).await?;
-        let bed = Self {
-            cluster,
-            _place: place,
-            since: Instant::now(),
-            namespaces: namespaces::Reservations::default(),
-        };
+        let bed = Self::on(Cluster::up(&settings).await?, place);
         bed.install().await?;
         *ready = true;
         Ok(bed)
@@ -186,15 +186,22 @@ impl Bed {
         Ok(command)
     }
 
-    /// Any program, to run on a node, where pods are reachable.
+    /// Any program, to run where pods are reachable: on a node, or in the pod for clients.
     pub(crate) fn program_on(&self, node: &str, program: impl AsRef<Path>) -> Result<Command> {
-        self.cluster.command_in_node(node, program)
+        match self.clients.get() {
+            Some(namespace) => client::pod::command(namespace, program.as_ref()),
+            None => self.cluster.command_in_node(node, program),
+        }
     }
 
     /// A namespace of the test's own.
     pub(crate) async fn scene(&self, name: &str) -> Result<Scene> {
         self.namespaces.reserve(name).await;
-        Scene::open(&self.cluster, name).await
+        let scene = Scene::open(&self.cluster, name).await?;
+        if self.cluster.is_existing() && self.clients.set(scene.namespace.clone()).is_ok() {
+            Box::pin(client::pod::start(&self.cluster, &scene)).await?;
+        }
+        Ok(scene)
     }
 
     async fn client(&self) -> Result<Client> {

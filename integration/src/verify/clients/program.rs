@@ -63,6 +63,18 @@ impl Program {
         })
     }
 
+    /// A client of a Service that needs only Bash, for a pod without any library.
+    #[must_use]
+    pub fn in_bash(password: &str) -> Self {
+        let script = include_str!("../../../clients/writer.sh");
+        let words = ["bash", "-c", script, "writer", password];
+        Self {
+            folder: "/".into(),
+            words: words.map(str::to_owned).into(),
+            way: "",
+        }
+    }
+
     /// The same program with another way to connect, such as `service`.
     #[must_use]
     pub fn with_way(&self, way: &'static str) -> Self {

@@ -77,8 +77,9 @@ pub(crate) async fn listed(
 #[tokio::test(flavor = "multi_thread")]
 async fn one_command_undoes_a_flush_after_two_failovers() -> Result<()> {
     let bed = Bed::get().await?;
-    // The default tier also runs without conda-forge, and then uses a volume.
-    let (store, needed, _server) = if place::on_path("micromamba", "micromamba").is_ok() {
+    // The default tier also runs without conda-forge, and then uses a volume. So does a cluster whose nodes cannot run the S3 server.
+    let has_s3 = place::on_path("micromamba", "micromamba").is_ok() && !bed.cluster().is_existing();
+    let (store, needed, _server) = if has_s3 {
         let s3 = S3::in_cluster(bed.cluster()).await?;
         (s3.store("shop"), S3::secret(), Some(s3))
     } else {

@@ -2,15 +2,20 @@
 
 use std::fs;
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, ensure};
 use integration::{cluster::operator, fault::Container, process::Identity, scene::Scene};
 use rustix::process::Signal;
 
-use super::Bed;
+use super::{Bed, existing::KILL_SERVER};
 
 impl Bed {
     /// Kills the server process of a data pod: signal 9.
     pub(crate) async fn kill_server(&self, scene: &Scene, pod: &str) -> Result<()> {
+        if self.cluster.is_existing() {
+            let [_, errors] = scene.run_in(pod, &["sh", "-c", KILL_SERVER]).await?;
+            ensure!(errors.is_empty(), "{pod}: {errors}");
+            return Ok(());
+        }
         self.cluster.kill_server(&scene.namespace, pod).await
     }
 

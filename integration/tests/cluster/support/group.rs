@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, bail, ensure};
 use integration::{
     client::run::{Discoverer, Writer},
-    image, process,
+    process,
     scene::{PodView, Scene, patiently},
 };
 use kube::api::{Patch, PatchParams};
@@ -118,7 +118,7 @@ impl<'a> Group<'a> {
 
     /// What `kubectl pipeline` prints when it is asked about this namespace.
     pub(crate) async fn plugin(&self, words: &[&str]) -> Result<String> {
-        let programs = image::operator().await?;
+        let programs = self.bed.plugin_folder().await?;
         let words = [&["-n", &self.scene.namespace], words].concat();
         self.bed.plugin(&programs, &words).await
     }

@@ -4,9 +4,9 @@ use std::{collections::HashSet, fs, time::Duration};
 
 use anyhow::{Context, Result, ensure};
 use integration::{
-    build, image, place,
+    build, place,
     servers::{self, REDIS_7_2},
-    verify::clients::{self, Client, Write, longest},
+    verify::clients::{self, Client, Program, Write, longest},
 };
 use tempfile::TempDir;
 use tokio::time::Instant;
@@ -115,16 +115,21 @@ impl<'a> Move<'a> {
 
     /// Types lines in the namespace, where Helm and `kubectl pipeline` are installed.
     pub(super) async fn typed(&self, lines: &str) -> Result<String> {
-        let (programs, helm) = (image::operator().await?, build::ensure_helm().await?);
+        let bed = self.group.bed;
+        let mut path = bed.plugin_folder().await?.display().to_string();
+        if !bed.cluster().is_existing() {
+            path = format!(
+                "{path}:$(dirname {})",
+                build::ensure_helm().await?.display()
+            );
+        }
         let script = format!(
-            "set -e; export PATH={}:$(dirname {}):$PATH REPOSITORY=$PWD; cd {}; cp $KUBECONFIG config; export KUBECONFIG=$PWD/config\n\
+            "set -e; export PATH={path}:$PATH REPOSITORY=$PWD; cd {}; cp \"$KUBECONFIG\" config; export KUBECONFIG=$PWD/config\n\
              kubectl config set-context --current --namespace={} > /dev/null{HELPERS}{lines}",
-            programs.display(),
-            helm.display(),
             self.folder.path().display(),
             self.group.scene.namespace,
         );
-        let output = tokio::time::timeout(HANG, self.group.bed.shell(&script)).await;
+        let output = tokio::time::timeout(HANG, bed.shell(&script)).await;
         output.with_context(|| format!("timed out: {lines}"))?
     }
 
@@ -144,6 +149,7 @@ impl<'a> Move<'a> {
         env.env("LIBRARY_DEFAULTS", "1").envs(environment);
         let program = match way {
             "cluster" => clients::cluster_program(library).await?,
+            "service" if self.group.bed.cluster().is_existing() => Program::in_bash(PASSWORD),
             "service" => clients::program(library).await?.with_way(way),
             _ => clients::program(library).await?,
         };
