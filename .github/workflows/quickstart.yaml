@@ -32,7 +32,7 @@ jobs:
 
   official-images:
     runs-on: ubuntu-24.04
-    timeout-minutes: 75
+    timeout-minutes: 120
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
@@ -54,6 +54,13 @@ jobs:
           kubectl rollout status deployment/pipelineoperator --timeout=5m
       - name: Fail over with each image
         run: .github/scripts/official-images.sh
+      - name: Run the cluster tests that need only a kubeconfig
+        run: |
+          rustup default 1.95.0
+          export TESTBED_KUBECONFIG="$RUNNER_TEMP/kubeconfig"
+          kind get kubeconfig > "$TESTBED_KUBECONFIG"
+          grep -v '^#' integration/tests/cluster/any-cluster.txt |
+            xargs cargo test --locked --package integration --test cluster -- --test-threads=2 --exact
       - name: Lose the master's node
         run: .github/scripts/lost-node.sh docker network disconnect kind
       - name: Show the cluster's state
