@@ -8,7 +8,10 @@ use super::{
     backup::catalogue::operator_images,
     cluster::Cluster,
     progress::note,
-    session::pod::{self, Worker},
+    session::{
+        UnknownRequest,
+        pod::{self, Worker},
+    },
     sharded::Subject,
 };
 use crate::api::{Pipeline, follow, mover::Task};
@@ -97,7 +100,7 @@ pub(super) async fn with_current_image<T>(
     work: impl AsyncFn(Option<&str>) -> anyhow::Result<T>,
 ) -> anyhow::Result<T> {
     match Box::pin(work(named)).await {
-        Err(error) if named.is_none() && is_from_older_mover(&error) => {}
+        Err(error) if named.is_none() && error.is::<UnknownRequest>() => {}
         result => return result,
     }
     let cause = "the data pods' operator image is older than this command";
@@ -108,11 +111,4 @@ pub(super) async fn with_current_image<T>(
     };
     note(&format!("Using the image {image}, because {cause}."));
     Box::pin(work(Some(image))).await
-}
-
-fn is_from_older_mover(error: &anyhow::Error) -> bool {
-    error
-        .root_cause()
-        .to_string()
-        .contains("does not understand the request")
 }

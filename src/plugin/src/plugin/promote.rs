@@ -18,6 +18,7 @@ use super::{
 use crate::api::{AdditionalService, Pipeline, Promote};
 
 pub(super) mod cut_over;
+mod finding;
 mod force;
 mod link;
 mod logins;
@@ -58,7 +59,7 @@ pub(super) async fn run(cluster: &Cluster, arguments: PromoteArguments) -> anyho
             arguments.force,
         ))
         .await?;
-        say(&progress::missing_commands(groups))?;
+        say(&finding::missing_commands(groups))?;
         if arguments.force {
             let warnings = warnings.iter().map(|it| ["Warning: ", it, "\n"].concat());
             confirm(
@@ -103,7 +104,7 @@ async fn accept_missing_commands(
 ) -> anyhow::Result<()> {
     let is_interactive = io::stdin().is_terminal() && terminal::is_there();
     let asks =
-        is_interactive && !arguments.prepare && !progress::missing_commands(groups).is_empty();
+        is_interactive && !arguments.prepare && !finding::missing_commands(groups).is_empty();
     agree(arguments.yes || !asks).await
 }
 
@@ -117,15 +118,15 @@ pub(super) async fn check_for_move(
     followers: &[Pipeline],
     services: &[AdditionalService],
 ) -> anyhow::Result<Vec<String>> {
-    let mut failures = progress::failures(followers);
     // The link stops copying from the master within seconds.
-    failures.retain(|it| !it.contains("Topology: "));
+    let failures = finding::failures(followers).filter(|it| it.kind != finding::Kind::Topology);
+    let failures: Vec<_> = failures.map(|it| it.text).collect();
     ensure!(
         failures.is_empty(),
         "checks failed:\n  {}",
         failures.join("\n  ")
     );
-    say(&progress::missing_commands(followers))?;
+    say(&finding::missing_commands(followers))?;
     check(cluster, group, followers, services, false).await
 }
 

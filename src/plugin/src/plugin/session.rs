@@ -154,6 +154,20 @@ async fn delete(cluster: &Cluster, pods: &[String]) {
 #[error("interrupted")]
 pub(super) struct Interrupted;
 
+/// The pod's mover is too old for the request.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub(super) struct UnknownRequest(String);
+
+/// Classifies a pod's failure. Released movers report an [`UnknownRequest`] only as text.
+fn failure(message: String) -> anyhow::Error {
+    if message.contains("does not understand the request") {
+        UnknownRequest(message).into()
+    } else {
+        anyhow!(message)
+    }
+}
+
 /// Deletes the finished pods of commands that could not clean up. Fails if one that changes the group still runs.
 async fn remove_leftovers(cluster: &Cluster, pod: &Pod) -> anyhow::Result<()> {
     let mut selector = pod.labels().clone();
@@ -296,15 +310,15 @@ impl<'a> Session<'a> {
             match serde_json::from_str(&line) {
                 Ok(Event::Progress(state)) => self.progress.show(format!("{}{state}", self.prefix)),
                 Ok(Event::Warning(text)) => self.warnings.push(text),
-                Ok(Event::Failed(cause)) => bail!("{}{cause}", self.prefix),
+                Ok(Event::Failed(cause)) => return Err(failure(format!("{}{cause}", self.prefix))),
                 Ok(event) => return Ok(event),
                 Err(_) => {}
             }
         }
-        Err(Box::pin(self.cause_of_loss()).await)
+        Err(failure(Box::pin(self.cause_of_loss()).await))
     }
 
-    async fn cause_of_loss(&mut self) -> anyhow::Error {
+    async fn cause_of_loss(&mut self) -> String {
         let (name, mut complaint) = (&self.pod, String::new());
         if let Some(mut stderr) = self.kubectl.stderr.take() {
             stderr.read_to_string(&mut complaint).await.ok();
@@ -314,16 +328,16 @@ impl<'a> Session<'a> {
             if let Ok(pod) = self.cluster.pods.get(name).await
                 && let Some(cause) = cause_of_end(&pod)
             {
-                return anyhow!("pod/{name} ended: {cause}");
+                return format!("pod/{name} ended: {cause}");
             }
         }
         if self.is_confirmed {
             self.is_detached = true;
-            return anyhow!(
+            return format!(
                 "the connection was lost, but the pod continues; its status is Completed if it succeeds: kubectl get pod {name} --watch"
             );
         }
-        anyhow!("kubectl exec into pod/{name} ended: {}", complaint.trim())
+        format!("kubectl exec into pod/{name} ended: {}", complaint.trim())
     }
 }
 

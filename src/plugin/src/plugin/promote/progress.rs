@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use anyhow::{bail, ensure};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::ResourceExt as _;
-use pipeline_mover_api::link::MISSING_COMMANDS;
 
+use super::finding::{failures, with_editable_fields};
 use crate::api::{
     ConditionType, FollowStage, FollowStatus, Pipeline, Promote, ShardedPipeline,
     follow::AWAITS_FENCE,
@@ -141,7 +141,7 @@ pub(super) fn check(
         .iter()
         .map(summary)
         .collect::<anyhow::Result<String>>()?;
-    let mut all = failures(groups);
+    let mut all: Vec<_> = failures(groups).map(|it| it.text).collect();
     all.extend_from_slice(warnings);
     if all.is_empty() {
         return Ok(format!(
@@ -178,56 +178,6 @@ fn summary(pipeline: &Pipeline) -> anyhow::Result<String> {
     Ok(format!(
         "pipeline/{name} follows {source} with a lag of {lag}.\n"
     ))
-}
-
-/// Users change a shard through the template of its parent.
-fn with_editable_fields(pipeline: &Pipeline, message: &str) -> String {
-    if pipeline.spec.shard.is_some() {
-        // The operator has adapted the conditions, but not the findings.
-        let message = message.replace(" spec.template.", " spec.");
-        message.replace(" spec.", " spec.template.")
-    } else {
-        message.to_owned()
-    }
-}
-
-/// The findings that stop `promote` and `migrate`.
-pub(super) fn failures(groups: &[Pipeline]) -> Vec<String> {
-    let mut all = findings(groups);
-    all.retain(|it| !it.contains(MISSING_COMMANDS));
-    all
-}
-
-/// Each finding once, with the name of its shard unless all shards have it.
-pub(super) fn findings(groups: &[Pipeline]) -> Vec<String> {
-    let mut all = Vec::new();
-    for group in groups {
-        for finding in standby(group).into_iter().flat_map(|it| &it.findings) {
-            let has_it =
-                |other: &Pipeline| standby(other).is_some_and(|it| it.findings.contains(finding));
-            let mut text = with_editable_fields(group, finding);
-            if !groups.iter().all(has_it) {
-                text = format!("{}: {text}", group.name_any());
-            }
-            if !all.contains(&text) {
-                all.push(text);
-            }
-        }
-    }
-    all
-}
-
-/// The warnings about commands that Valkey lacks. They are no failed check, because the last use may be long past.
-pub(super) fn missing_commands(groups: &[Pipeline]) -> String {
-    let all = findings(groups);
-    let warnings = all
-        .iter()
-        .filter_map(|it| Some(&it[it.find(MISSING_COMMANDS)?..]));
-    let warnings: BTreeSet<&str> = warnings.collect();
-    warnings
-        .into_iter()
-        .flat_map(|it| ["Warning: ", it, ".\n"])
-        .collect()
 }
 
 /// What to do with the source. Empty unless the present spec requested the promotion: otherwise the source may be in use again.
@@ -282,9 +232,10 @@ pub(super) fn condition(pipeline: &Pipeline, kind: ConditionType) -> Option<&Con
 
 #[cfg(test)]
 mod tests {
+    use pipeline_mover_api::link::MISSING_COMMANDS;
     use serde_json::{Value, json};
 
-    use super::*;
+    use super::{super::finding::missing_commands, *};
 
     fn pipeline(promote: &str, mut status: Value) -> Pipeline {
         status["observedGeneration"] = json!(2);

@@ -6,7 +6,7 @@ use kube::ResourceExt as _;
 use super::{
     accept_missing_commands, check_services, confirm,
     cut_over::{self, AtFence},
-    finish, force,
+    finding, finish, force,
     progress::{self, FENCE, Progress},
     standby::Group,
 };
@@ -85,7 +85,7 @@ async fn begin(
         arguments.force,
     ))
     .await?;
-    say(&progress::missing_commands(shards))?;
+    say(&finding::missing_commands(shards))?;
     let healthy = force::healthy(shards);
     let fences = arguments.force && promote != Promote::Force && has_all(parent, shards);
     let first = healthy.first().filter(|_| fences);
