@@ -196,7 +196,7 @@ fn nothing_under_sentinel_knows_kubernetes() {
 /// The packages that cargo builds when it is told this, each with its features.
 fn built_for(words: &[&str]) -> Vec<String> {
     let output = Command::new("cargo")
-        .args(["tree", "--frozen", "--prefix=none", "--format={p} {f}"])
+        .args(["tree", "--locked", "--prefix=none", "--format={p} {f}"])
         .args(words)
         .current_dir(root())
         .output()
