@@ -2,7 +2,9 @@
 
 use std::path::PathBuf;
 
-use clap::{Args, Parser, Subcommand, ValueEnum, ValueHint};
+use clap::{Args, Parser, Subcommand, ValueHint};
+
+use crate::plugin::output::Format;
 
 pub(crate) mod backup;
 pub(crate) mod data;
@@ -238,15 +240,6 @@ pub(crate) struct Half {
     /// Only print the logs of Dukes.
     #[arg(long)]
     pub(crate) dukes: bool,
-}
-
-/// How programs want it.
-#[derive(Clone, Copy, Debug, Eq, PartialEq, ValueEnum)]
-pub(crate) enum Format {
-    /// JSON.
-    Json,
-    /// YAML.
-    Yaml,
 }
 
 #[cfg(test)]

@@ -1,15 +1,16 @@
 //! The commands `backup`, `backups` and `restore`.
 
-use std::slice;
-
-use anyhow::bail;
+use anyhow::{Context as _, bail};
+use jiff::Zoned;
+use kube::ResourceExt as _;
 
 use super::{
-    arguments::backup::BackupCommand,
+    arguments::backup::{BackupCommand, RestoreArguments},
     backup_job::{back_up_and_release, cron_job, require_backups},
     cluster::Cluster,
-    manifest::{self, Manifest},
-    sharded::{Sharded, Subject},
+    group::Group,
+    manifest,
+    output::Format,
 };
 
 pub(super) mod catalogue;
@@ -32,96 +33,105 @@ pub(super) async fn run(
     };
     let read = |file| manifest::read(file, name, namespace.as_deref());
     let manifest = file.map(read).transpose()?;
-    let namespace = namespace.or_else(|| manifest.as_ref()?.namespace());
+    let namespace = namespace.or_else(|| manifest.as_ref()?.metadata().namespace.clone());
     // A dry run from a file needs no cluster.
     let cluster = Box::pin(Cluster::open(namespace, context)).await;
-    if let BackupCommand::Restore(arguments) = &command
-        && arguments.in_place
-    {
-        return Box::pin(in_place::run(&cluster?, arguments)).await;
-    }
-    let (manifest, subject) = match (manifest, &cluster) {
-        (Some(Manifest::Pipeline(it)), _) => (Some(*it), Subject::Other),
-        (Some(Manifest::Sharded(mut parent)), _) => {
-            parent
-                .status
-                .take_if(|_| matches!(command, BackupCommand::Backups { .. }));
-            (
-                None,
-                Subject::Sharded(Box::new(Sharded {
-                    parent: *parent,
-                    shards: Vec::new(),
-                })),
-            )
-        }
-        (None, Ok(cluster)) => (None, Box::pin(Subject::find(cluster, name)).await?),
-        (None, Err(_)) => (None, Subject::Other),
-    };
-    match subject {
-        Subject::Sharded(it) => return Box::pin(run_sharded(command, cluster, &it)).await,
-        Subject::Shard(parent) if matches!(command, BackupCommand::Restore(_)) => {
-            bail!(
-                "a shard has only part of the keys; restore all shards: kubectl pipeline restore {parent}"
-            )
-        }
-        Subject::Shard(_) | Subject::Other => {}
-    }
-    match command {
+    match &command {
         BackupCommand::Backup {
-            name,
             no_wait,
             release,
             yes,
-        } => {
-            let cluster = cluster?;
-            let pipeline = cluster.get(&name).await?;
-            let ids = held::to_release(slice::from_ref(&pipeline), release, yes).await?;
-            Box::pin(back_up_and_release(&cluster, &pipeline, no_wait, &ids)).await
-        }
-        BackupCommand::Backups {
-            name,
-            all,
-            output,
-            image,
             ..
         } => {
-            let image = image.as_deref();
-            Box::pin(list::run(&cluster?, manifest, name, all, image, output)).await
+            let cluster = cluster?;
+            let group = Box::pin(Group::resolve(&cluster, name)).await?;
+            let pipelines = group.pipelines(&cluster).await?;
+            let ids = held::to_release(&pipelines, *release, *yes).await?;
+            match &group {
+                Group::Pipeline(it) => {
+                    Box::pin(back_up_and_release(&cluster, it, *no_wait, &ids)).await
+                }
+                Group::Sharded(it) => {
+                    sharded::back_up_all(&cluster, it, &pipelines, *no_wait, &ids).await
+                }
+            }
         }
-        BackupCommand::Restore(arguments) => {
-            Box::pin(restore::run(cluster, manifest, &arguments)).await
+        BackupCommand::Backups {
+            all, output, image, ..
+        } => {
+            Box::pin(show(
+                &cluster?,
+                manifest,
+                name,
+                *all,
+                image.as_deref(),
+                *output,
+            ))
+            .await
+        }
+        BackupCommand::Restore(arguments) if arguments.in_place => {
+            Box::pin(in_place::run(&cluster?, arguments)).await
+        }
+        BackupCommand::Restore(arguments) => Box::pin(restore(cluster, manifest, arguments)).await,
+    }
+}
+
+/// A manifest's status is ignored, so its backups are always read from the store.
+async fn show(
+    cluster: &Cluster,
+    manifest: Option<Group>,
+    name: Option<&str>,
+    all: bool,
+    image: Option<&str>,
+    output: Option<Format>,
+) -> anyhow::Result<()> {
+    let is_from_file = manifest.is_some();
+    let group = match manifest {
+        Some(group) => group,
+        None => Box::pin(Group::resolve(cluster, name)).await?,
+    };
+    match group {
+        Group::Pipeline(mut it) => {
+            it.status.take_if(|_| is_from_file);
+            Box::pin(list::run(cluster, &it, is_from_file, all, image, output)).await
+        }
+        Group::Sharded(mut it) if is_from_file => {
+            it.status = None;
+            Box::pin(sharded::list(cluster, &it, &[], true, image, output)).await
+        }
+        Group::Sharded(it) => {
+            let shards = cluster.shards(&it.name_any()).await?;
+            Box::pin(sharded::list(cluster, &it, &shards, all, image, output)).await
         }
     }
 }
 
-async fn run_sharded(
-    command: BackupCommand,
+async fn restore(
     cluster: anyhow::Result<Cluster>,
-    source: &Sharded,
+    manifest: Option<Group>,
+    arguments: &RestoreArguments,
 ) -> anyhow::Result<()> {
-    match command {
-        BackupCommand::Backup {
-            no_wait,
-            release,
-            yes,
-            ..
-        } => {
-            let cluster = cluster?;
-            let ids = held::to_release(&source.shards, release, yes).await?;
-            sharded::back_up_all(&cluster, source, no_wait, &ids).await
+    let (cluster, source, shards) = if let Some(source) = manifest {
+        (cluster, source, Vec::new())
+    } else {
+        // A mistake in the arguments is reported before the source is read.
+        preflight::target(arguments, &Zoned::now())?;
+        let (cluster, name) = (cluster?, arguments.name.as_deref().unwrap_or_default());
+        let source = Box::pin(Group::resolve(&cluster, Some(name))).await;
+        let source = source
+            .context("reading the source; if it was deleted, pass its manifest with --file")?;
+        if let Some(parent) = source.parent().filter(|_| !source.is_sharded()) {
+            bail!(
+                "a shard has only part of the keys; restore all shards: kubectl pipeline restore {parent}"
+            );
         }
-        BackupCommand::Backups {
-            all,
-            output,
-            file,
-            image,
-            ..
-        } => {
-            let (all, image) = (all || file.is_some(), image.as_deref());
-            Box::pin(sharded::list(&cluster?, source, all, image, output)).await
-        }
-        BackupCommand::Restore(arguments) => {
-            Box::pin(restore::sharded::run(cluster, source, &arguments)).await
+        let shards = source.pipelines(&cluster).await?;
+        (Ok(cluster), source, shards)
+    };
+    match &source {
+        Group::Pipeline(it) => Box::pin(restore::run(cluster, it, arguments)).await,
+        Group::Sharded(it) => {
+            Box::pin(restore::sharded::run(cluster, it, &shards, arguments)).await
         }
     }
 }

@@ -16,8 +16,8 @@ use pipeline_mover_api::{
 
 use super::{
     cluster::Cluster,
+    output::say,
     progress::{POLL, Progress, START_MAX, note},
-    say,
     table::size,
 };
 use crate::{

@@ -17,15 +17,12 @@ use kube::{
     runtime::{WatchStreamExt as _, watcher},
 };
 
-use super::{
-    kubectl::{
-        Kubectl,
-        cli::{Login, Place},
-    },
-    screen::Overview,
+use super::kubectl::{
+    Kubectl,
+    cli::{Login, Place},
 };
 use crate::{
-    api::{Pipeline, label, names::Names},
+    api::{Pipeline, ShardedPipeline, label, names::Names},
     controller::event::SWITCHOVER_REFUSED,
     kubernetes::request::Api,
     render::tls::SOCKET,
@@ -126,6 +123,27 @@ impl Cluster {
         })
     }
 
+    /// A `ShardedPipeline` with its effective spec.
+    pub(super) async fn parent(&self, name: &str) -> anyhow::Result<ShardedPipeline> {
+        Ok(self.stored_parent(name).await?.effective())
+    }
+
+    /// A `ShardedPipeline` with the spec that the user wrote.
+    pub(super) async fn stored_parent(&self, name: &str) -> anyhow::Result<ShardedPipeline> {
+        let found = self.api::<ShardedPipeline>().get(name).await;
+        found.with_context(|| format!("reading shardedpipeline/{name}"))
+    }
+
+    /// The shards of a `ShardedPipeline` in order, with their effective specs.
+    pub(super) async fn shards(&self, parent: &str) -> anyhow::Result<Vec<Pipeline>> {
+        let own = ListParams::default().labels(&format!("{}={parent}", label::SHARDED_PIPELINE));
+        let shards = self.pipelines.list(&own).await;
+        let shards = shards.context("listing Pipelines")?;
+        let mut shards: Vec<_> = shards.items.iter().map(Pipeline::effective).collect();
+        shards.sort_by_key(|it| it.spec.shard.as_ref().map(|it| it.index));
+        Ok(shards)
+    }
+
     /// The pods of a group, of both kinds.
     pub(super) async fn pods(&self, name: &str) -> anyhow::Result<Vec<Pod>> {
         let ours = ListParams::default().labels(&of_group(name));
@@ -160,18 +178,12 @@ impl Cluster {
         Ok(found)
     }
 
-    /// The group as it is now.
-    pub(super) async fn overview(&self, name: &str) -> anyhow::Result<Overview> {
-        let (pipeline, pods) = (self.get(name).await?, self.pods(name).await?);
-        Ok(Overview::of(&pipeline, &pods))
-    }
-
     /// Where the master is, and how applications log in there.
     ///
     /// # Errors
     /// When nobody is master, or the password may not be read.
-    pub(super) async fn master(&self, name: &str) -> anyhow::Result<(Place, Login)> {
-        let pipeline = self.get(name).await?;
+    pub(super) async fn master(&self, pipeline: &Pipeline) -> anyhow::Result<(Place, Login)> {
+        let name = pipeline.name_any();
         let master = pipeline.status.as_ref();
         let master = master.and_then(|status| status.master.as_ref());
         let master = master.with_context(|| {
@@ -182,7 +194,7 @@ impl Cluster {
         let mut login = if pipeline.spec.auth.is_none() && pipeline.spec.tls.is_none() {
             Login::default()
         } else {
-            self.login(&pipeline, master).await?
+            self.login(pipeline, master).await?
         };
         login.is_sharded = pipeline.spec.shard.is_some();
         Ok((place, login))

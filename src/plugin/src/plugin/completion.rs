@@ -6,13 +6,15 @@
 
 use std::{ffi::OsString, time::Duration};
 
+use clap::CommandFactory as _;
 use clap_complete::{
     CompletionCandidate,
     engine::{ArgValueCompleter, complete},
 };
 use kube::{ResourceExt, api::ListParams};
 
-use super::{cluster::Cluster, sharded};
+use super::arguments::Arguments;
+use crate::{api::ShardedPipeline, plugin::cluster::Cluster};
 
 /// The program that kubectl looks for.
 pub(super) const PROGRAM: &str = "#!/bin/sh\nexec kubectl-pipeline complete -- \"$@\"\n";
@@ -54,7 +56,8 @@ async fn names(words: &[String]) -> anyhow::Result<Vec<String>> {
     let namespace = value(&["-n", "--namespace"]);
     let cluster = Cluster::open(namespace, value(&["--context"])).await?;
     let mut names = cluster.names().await?;
-    if let Ok(parents) = sharded::api(&cluster)
+    if let Ok(parents) = cluster
+        .api::<ShardedPipeline>()
         .list_metadata(&ListParams::default())
         .await
     {
@@ -65,7 +68,7 @@ async fn names(words: &[String]) -> anyhow::Result<Vec<String>> {
 }
 
 fn offer(words: Vec<String>, pipelines: &[String]) -> String {
-    let mut command = super::command();
+    let mut command = Arguments::command();
     let verbs: Vec<String> = command
         .get_subcommands()
         .filter(|verb| !["import", "migrate"].contains(&verb.get_name()))

@@ -10,16 +10,16 @@ use serde::Serialize;
 use tokio::time::sleep;
 
 use super::{
-    agree,
     arguments::data::DrillArguments,
     cluster::Cluster,
     error::describe,
+    group::Group,
     kubectl::cli::Place,
     order,
+    output::{say, written},
     progress::{POLL, Progress, note},
-    say,
+    prompt::agree,
     session::{self, Session, pod},
-    written,
 };
 use crate::{
     api::{DUKE_PORT, MASTER_NAME, Phase, Pipeline},
@@ -46,7 +46,13 @@ struct Report {
 
 pub(super) async fn run(cluster: &Cluster, arguments: &DrillArguments) -> anyhow::Result<()> {
     let name = &arguments.name;
-    let pipeline = cluster.get(name).await?;
+    let group = Box::pin(Group::resolve(cluster, Some(name))).await?;
+    if let Some(parent) = group.parent() {
+        bail!(
+            "the drill's writer is not a cluster client. To test your own clients, run: kubectl pipeline switchover {parent}-s0"
+        );
+    }
+    let pipeline = group.view();
     let master = fit_master(&pipeline, arguments)?;
     let master = cluster
         .pods

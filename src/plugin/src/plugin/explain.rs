@@ -1,5 +1,8 @@
-//! What a group waits for, since when, and what somebody can do about it; why the operator took its last steps, and takes
-//! no next one. Pure.
+//! The command `explain`: a group's problems with their age and remedy, what the operator waits for, and its last steps.
+
+use kube::ResourceExt as _;
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 use k8s_openapi::{
@@ -9,17 +12,23 @@ use k8s_openapi::{
 use serde::Serialize;
 
 use super::{
-    cluster::told_at,
+    cluster::{Cluster, told_at},
+    coverage::Coverage,
+    group::Group,
+    output::{Format, say, written},
     protection::{Missing, Protections},
-    screen::{Candidate, DUKE, Overview, PodLine},
+    screen::{Candidate, DUKE, Overview, PodLine, sharded},
     table::age,
 };
-use crate::controller::event::OF_STEPS;
+use crate::{
+    api::{Phase, Pipeline, ShardedPipeline},
+    controller::event::OF_STEPS,
+};
 
 /// How many of the last steps are told.
 const STEPS_MAX: usize = 10;
 /// The explanation of a healthy group.
-pub(super) const NO_PROBLEMS: &str = "No problems or pending steps.\n\
+const NO_PROBLEMS: &str = "No problems or pending steps.\n\
     If it is slow or filling up, run `kubectl pipeline top` or `memory`.\n";
 
 /// The explanation, for programs.
@@ -162,6 +171,80 @@ fn pod(line: &PodLine, now: Timestamp) -> Option<String> {
 
 fn since(then: Option<&Time>, now: Timestamp) -> String {
     then.map_or_else(String::new, |then| format!(", for {}", age(then.0, now)))
+}
+
+pub(super) async fn run(
+    cluster: &Cluster,
+    name: Option<&str>,
+    output: Option<Format>,
+) -> anyhow::Result<()> {
+    let group = &Box::pin(Group::resolve(cluster, name)).await?;
+    let now = Timestamp::now();
+    let (mut parts, mut all) = match group {
+        Group::Pipeline(pipeline) => {
+            let overview = Overview::of(pipeline, &cluster.pods(&group.name()).await?);
+            let (text, json) = of_pipeline(cluster, pipeline, &overview, now).await;
+            (vec![text], json)
+        }
+        Group::Sharded(parent) => Box::pin(of_shards(cluster, parent, now)).await?,
+    };
+    let coverage = Coverage::read(cluster).await;
+    parts.push(coverage.text());
+    all["lostNode"] = json!(coverage);
+    say(&match output {
+        Some(format) => written(&all, format)?,
+        None => parts.join("\n"),
+    })
+}
+
+/// The explanation as text and as JSON.
+async fn of_pipeline(
+    cluster: &Cluster,
+    pipeline: &Pipeline,
+    overview: &Overview,
+    now: Timestamp,
+) -> (String, Value) {
+    // A user who may not read events still gets the rest.
+    let events = cluster.events(pipeline).await.unwrap_or_default();
+    (
+        text(overview, &events, now),
+        json!(Explanation::of(overview, &events, now)),
+    )
+}
+
+/// The parent's problems, followed by the explanation of each shard that has one.
+async fn of_shards(
+    cluster: &Cluster,
+    parent: &ShardedPipeline,
+    now: Timestamp,
+) -> anyhow::Result<(Vec<String>, Value)> {
+    let shards = cluster.shards(&parent.name_any()).await?;
+    let overview = sharded::Overview::of(parent, &shards);
+    let (mut parts, mut explanations) = (vec![overview.text()], BTreeMap::new());
+    for shard in &shards {
+        let mut own = Overview::of(shard, &cluster.pods(&shard.name_any()).await?);
+        // The template's are listed once, below.
+        own.protections = None;
+        if own.phase == Some(Phase::Ready)
+            && own.conditions.is_empty()
+            && own.waiting_for.is_empty()
+        {
+            continue;
+        }
+        let (text, json) = of_pipeline(cluster, shard, &own, now).await;
+        parts.push(text);
+        explanations.insert(shard.name_any(), json);
+    }
+    if parts.len() == 1 && overview.conditions.is_empty() && overview.colour() == Some(Phase::Ready)
+    {
+        parts.push(NO_PROBLEMS.to_owned());
+    }
+    let protections = overview.protections.as_ref();
+    parts.extend(protections.and_then(Protections::advice));
+    let mut all = json!(overview);
+    all["explanations"] = json!(explanations);
+    all["missingProtections"] = json!(protections.map_or(&[][..], |it| &it.missing));
+    Ok((parts, all))
 }
 
 #[cfg(test)]

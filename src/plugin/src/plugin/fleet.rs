@@ -6,7 +6,11 @@ use kube::{ResourceExt as _, api::ListParams};
 use serde::Serialize;
 
 use super::{
-    arguments::data::FleetArguments, cluster::Cluster, progress::note, say, table::table, written,
+    arguments::data::FleetArguments,
+    cluster::Cluster,
+    output::{say, written},
+    progress::note,
+    table::table,
 };
 use crate::{
     api::{

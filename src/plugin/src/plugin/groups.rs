@@ -5,16 +5,15 @@ use std::time::Duration;
 use anyhow::{Context as _, bail};
 use futures::{StreamExt as _, stream};
 use jiff::Timestamp;
-use kube::{Client, Resource, ResourceExt as _, api::ListParams};
+use kube::{Client, Resource, api::ListParams};
 use tokio::time::{sleep, timeout};
 
 use self::rows::{Row, Shares};
 use super::{
-    arguments::Format,
     capacity::{REQUESTS_MAX, read_share},
     cluster::Cluster,
+    output::{Format, say, written},
     progress::note,
-    say, written,
 };
 use crate::kubernetes::{decode::Decode, request::Api};
 
@@ -26,16 +25,6 @@ const PAGE: u32 = 500;
 const DEADLINE: Duration = Duration::from_secs(3);
 /// The time for one agent. The worst groups are asked first, and the masters on a lost node must not use up the deadline.
 const REPLY_MAX: Duration = Duration::from_secs(1);
-
-/// The name of the namespace's Pipeline, if it has exactly one. [`run`] reports a failure to list them.
-pub(super) async fn only_name(cluster: &Cluster) -> Option<String> {
-    let two = ListParams::default().limit(2);
-    let found = cluster.pipelines.list_metadata(&two).await.ok()?;
-    match found.items.as_slice() {
-        [only] => Some(only.name_any()),
-        _ => None,
-    }
-}
 
 pub(super) async fn run(
     cluster: &Cluster,

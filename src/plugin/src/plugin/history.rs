@@ -1,12 +1,18 @@
-//! What has happened to a group: its last changes of master, and the events about its Pipeline. Pure.
+//! The command `history`: a group's last changes of master, and its Kubernetes events.
+
+use kube::ResourceExt as _;
+use serde_json::json;
+use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 use k8s_openapi::{api::core::v1::Event, apimachinery::pkg::apis::meta::v1::Time};
 use serde::Serialize;
 
 use super::{
-    cluster::told_at,
+    cluster::{Cluster, told_at},
     error::describe,
+    group::Group,
+    output::{Format, say, written},
     table::{age, columns},
 };
 use crate::api::{Failover, Pipeline};
@@ -137,6 +143,35 @@ impl Note {
 /// To the second, in UTC: as it stands in logs.
 fn at(time: &Time) -> String {
     time.0.strftime("%Y-%m-%dT%H:%M:%SZ").to_string()
+}
+
+/// For a `ShardedPipeline`, prints the parent's events and then each shard's history.
+pub(super) async fn run(
+    cluster: &Cluster,
+    name: Option<&str>,
+    output: Option<Format>,
+) -> anyhow::Result<()> {
+    let group = &Box::pin(Group::resolve(cluster, name)).await?;
+    let (view, now) = (Box::new(group.view()), Timestamp::now());
+    let own = History::of(&view, cluster.events(&view).await);
+    if !group.is_sharded() {
+        return say(&match output {
+            Some(format) => written(&own, format)?,
+            None => own.text(now),
+        });
+    }
+    let (mut parts, mut shards) = (vec![own.notes(now)], BTreeMap::new());
+    for shard in &group.pipelines(cluster).await? {
+        let history = History::of(shard, cluster.events(shard).await);
+        parts.push(format!("{}\n{}", shard.name_any(), history.text(now)));
+        shards.insert(shard.name_any(), history);
+    }
+    let Some(format) = output else {
+        return say(&parts.join("\n"));
+    };
+    let mut all = json!(own);
+    all["shards"] = json!(shards);
+    say(&written(&all, format)?)
 }
 
 #[cfg(test)]

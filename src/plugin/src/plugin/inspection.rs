@@ -7,48 +7,28 @@ use pipeline_mover_api::{Service, session::Live, usage::Servers};
 use super::{
     backup::catalogue::operator_images,
     cluster::Cluster,
+    group::Group,
     progress::note,
     session::{
         UnknownRequest,
         pod::{self, Worker},
     },
-    sharded::Subject,
 };
 use crate::api::{Pipeline, follow, mover::Task};
 
-/// A Pipeline, or the shards of a sharded one.
-pub(super) struct Inspected {
-    pub(super) name: String,
-    pub(super) pipelines: Vec<Pipeline>,
-    is_sharded: bool,
+/// The Pipeline itself, or its shards. Never empty.
+pub(super) async fn pipelines(cluster: &Cluster, group: &Group) -> anyhow::Result<Vec<Pipeline>> {
+    let (name, all) = (group.name(), group.pipelines(cluster).await?);
+    ensure!(
+        !all.is_empty(),
+        "{name} has no shards yet; run: kubectl pipeline explain {name}"
+    );
+    Ok(all)
 }
 
-impl Inspected {
-    pub(super) async fn find(cluster: &Cluster, name: Option<&str>) -> anyhow::Result<Self> {
-        if let Subject::Sharded(it) = Box::pin(Subject::find(cluster, name)).await? {
-            let name = it.name();
-            ensure!(
-                !it.shards.is_empty(),
-                "{name} has no shards yet; run: kubectl pipeline explain {name}"
-            );
-            return Ok(Self {
-                name,
-                pipelines: it.shards,
-                is_sharded: true,
-            });
-        }
-        let name = cluster.name(name.map(str::to_owned)).await?;
-        Ok(Self {
-            pipelines: vec![cluster.get(&name).await?],
-            name,
-            is_sharded: false,
-        })
-    }
-
-    /// The name under which a Pipeline's results are shown, if it is one of several.
-    pub(super) fn shard(&self, pipeline: &Pipeline) -> Option<String> {
-        self.is_sharded.then(|| pipeline.name_any())
-    }
+/// The name under which a Pipeline's results are shown, if the user has named its parent.
+pub(super) fn shard(group: &Group, pipeline: &Pipeline) -> Option<String> {
+    group.is_sharded().then(|| pipeline.name_any())
 }
 
 pub(super) fn has_replicas(pipeline: &Pipeline) -> bool {

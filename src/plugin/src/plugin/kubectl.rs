@@ -9,7 +9,6 @@ use anyhow::{Context as _, bail};
 use tokio::io::AsyncWriteExt as _;
 
 pub(super) mod cli;
-pub(super) mod logs;
 
 /// kubectl, as it was called: it finds the same cluster by the same environment.
 #[derive(Clone, Debug)]

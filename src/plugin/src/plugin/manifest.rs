@@ -8,7 +8,7 @@ use std::{
 
 use anyhow::{Context as _, bail, ensure};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
-use kube::{Resource, ResourceExt as _};
+use kube::Resource;
 use serde::{
     Deserialize, Deserializer,
     de::{MapAccess, SeqAccess, Visitor},
@@ -16,9 +16,9 @@ use serde::{
 use serde_json::{Value, json};
 use serde_saphyr::Spanned;
 
-use super::{import, progress::note};
+use super::{group::Group, import, progress::note};
 use crate::{
-    api::{GROUP, Pipeline, ShardedPipeline, VERSION, crd},
+    api::{GROUP, Pipeline, VERSION, crd},
     kubernetes::decode::Decode,
 };
 
@@ -37,47 +37,27 @@ pub(super) fn read_text(file: Option<&Path>) -> anyhow::Result<String> {
     import::decode(&bytes)
 }
 
-pub(super) enum Manifest {
-    Pipeline(Box<Pipeline>),
-    Sharded(Box<ShardedPipeline>),
-}
-
-impl Manifest {
-    pub(super) fn namespace(&self) -> Option<String> {
-        match self {
-            Self::Pipeline(it) => it.namespace(),
-            Self::Sharded(it) => it.namespace(),
-        }
-    }
-}
-
 /// The Pipeline `name` in a file, or its only one. `namespace` is the value of `-n`.
 pub(super) fn read(
     file: &Path,
     name: Option<&str>,
     namespace: Option<&str>,
-) -> anyhow::Result<Manifest> {
+) -> anyhow::Result<Group> {
     let text = read_text(Some(file))?;
     parse_either(&text, name, namespace).with_context(|| format!("reading {}", file.display()))
 }
 
-fn parse_either(
-    text: &str,
-    name: Option<&str>,
-    namespace: Option<&str>,
-) -> anyhow::Result<Manifest> {
+fn parse_either(text: &str, name: Option<&str>, namespace: Option<&str>) -> anyhow::Result<Group> {
     let documents = Value::Array(import::documents(text)?);
     let has = |kind: &str| !named(&documents, kind, name).is_empty();
     if !has("ShardedPipeline") {
-        return Ok(Manifest::Pipeline(Box::new(parse(text, name, namespace)?)));
+        return Ok(Group::Pipeline(Box::new(parse(text, name, namespace)?)));
     }
     ensure!(
         !has("Pipeline"),
         "the file has several Pipelines; select one by name"
     );
-    Ok(Manifest::Sharded(Box::new(parse_kind(
-        text, name, namespace,
-    )?)))
+    Ok(Group::Sharded(Box::new(parse_kind(text, name, namespace)?)))
 }
 
 fn named<'a>(
@@ -374,6 +354,8 @@ impl<'de> Visitor<'de> for OutlineVisitor {
 
 #[cfg(test)]
 mod tests {
+    use kube::ResourceExt as _;
+
     use super::*;
 
     const LIST: &str = "\
@@ -407,7 +389,7 @@ items:
         let sharded = "kind: ShardedPipeline\nmetadata: { name: cart, namespace: basket }\nspec: { shards: 2 }";
         for text in [LIST, sharded] {
             let manifest = parse_either(text, None, Some("staging")).unwrap();
-            assert_eq!(manifest.namespace().as_deref(), Some("staging"));
+            assert_eq!(manifest.metadata().namespace.as_deref(), Some("staging"));
         }
     }
 
@@ -440,11 +422,11 @@ items:
         let sharded = "kind: ShardedPipeline\nmetadata: { name: cart }\nspec: { shards: 2, template: { paused: true } }\n";
         let both = format!("{LIST}---\n{sharded}");
         assert!(
-            matches!(parse_either(&both, Some("cart"), None), Ok(Manifest::Sharded(it)) if it.spec.shards == 2)
+            matches!(parse_either(&both, Some("cart"), None), Ok(Group::Sharded(it)) if it.spec.shards == 2)
         );
         assert!(matches!(
             parse_either(&both, Some("shop"), None),
-            Ok(Manifest::Pipeline(_))
+            Ok(Group::Pipeline(_))
         ));
         for (text, expected) in [
             (both, "several"),

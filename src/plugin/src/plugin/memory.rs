@@ -16,31 +16,33 @@ use super::{
     backup_job::cron_job,
     chart::WIDTH,
     cluster::Cluster,
-    inspection::{self, Inspected, has_replicas, with_current_image},
+    group::Group,
+    inspection::{self, has_replicas, with_current_image},
+    output::{say, written},
     progress::note,
-    say,
     session::{self, PodRequest, Session, pod},
-    terminal, time, written,
+    terminal, time,
 };
+use crate::api::Pipeline;
 
 mod report;
 
 pub(super) async fn run(cluster: &Cluster, arguments: &MemoryArguments) -> anyhow::Result<()> {
-    let inspected = Inspected::find(cluster, arguments.name.as_deref()).await?;
-    let (now, has_shards) = (Zoned::now(), inspected.pipelines.len() > 1);
+    let group = &Box::pin(Group::resolve(cluster, arguments.name.as_deref())).await?;
+    let pipelines = &inspection::pipelines(cluster, group).await?;
+    let (now, has_shards) = (Zoned::now(), pipelines.len() > 1);
     let choose = |text: &Option<String>| {
         text.as_ref()
             .map(|it| choice(it, has_shards, &now))
             .transpose()
     };
     let (backup, since) = (choose(&arguments.backup)?, choose(&arguments.since)?);
-    let mut pipelines = inspected.pipelines.iter();
-    if backup.is_none() && pipelines.any(|it| !has_replicas(it) && it.spec.hibernated != Some(true))
-    {
+    let mut all = pipelines.iter();
+    if backup.is_none() && all.any(|it| !has_replicas(it) && it.spec.hibernated != Some(true)) {
         note("The group has no replica, so its master forks for the snapshot.");
     }
     let survey = async |image: Option<&str>| {
-        let requests = requests(cluster, &inspected, [&backup, &since], image).await?;
+        let requests = requests(cluster, group, pipelines, [&backup, &since], image).await?;
         let all = session::run_all(cluster, &requests, async |sessions| {
             try_join_all(sessions.iter_mut().map(result)).await
         });
@@ -54,8 +56,8 @@ pub(super) async fn run(cluster: &Cluster, arguments: &MemoryArguments) -> anyho
     };
     check_id(backup.as_ref(), &found, |it| Some(&it.now))?;
     check_id(since.as_ref(), &found, |it| it.before.as_ref())?;
-    let shards = inspected.pipelines.iter().map(|it| inspected.shard(it));
-    let report = Report::of(&inspected.name, &shards.zip(found).collect::<Vec<_>>());
+    let shards = pipelines.iter().map(|it| inspection::shard(group, it));
+    let report = Report::of(&group.name(), &shards.zip(found).collect::<Vec<_>>());
     let width = terminal::size().map_or(WIDTH, |(columns, _)| columns);
     match arguments.output {
         Some(format) => say(&written(&report, format)?),
@@ -96,12 +98,13 @@ fn check_id(
 
 async fn requests(
     cluster: &Cluster,
-    inspected: &Inspected,
+    group: &Group,
+    pipelines: &[Pipeline],
     [backup, since]: [&Option<Choice>; 2],
     image: Option<&str>,
 ) -> anyhow::Result<Vec<PodRequest>> {
     let mut requests = Vec::new();
-    for pipeline in &inspected.pipelines {
+    for pipeline in pipelines {
         ensure!(
             backup.is_some() || pipeline.spec.hibernated != Some(true),
             "pipeline/{} is hibernated; wake it, or read a backup with --backup latest",
@@ -117,7 +120,7 @@ async fn requests(
             (worker.pod, worker.live, Store::default())
         };
         requests.push(PodRequest {
-            shard: inspected.shard(pipeline),
+            shard: inspection::shard(group, pipeline),
             pod,
             request: Request::Survey(Survey {
                 servers: inspection::servers(pipeline, live),

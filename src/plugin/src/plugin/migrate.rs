@@ -21,23 +21,22 @@ use self::{
     },
 };
 use super::{
-    agree,
-    arguments::{
-        promote::PromoteArguments,
-        source::{Hints, MigrateArguments},
-    },
+    arguments::{promote::PromoteArguments, source::MigrateArguments},
+    choices::Hints,
     cluster::Cluster,
     edit,
     error::describe,
+    group::Group,
     import::default_name,
+    output::say,
     progress::{POLL, START_MAX},
     promote::{
         self,
         cut_over::{self, AtFence},
         service,
-        standby::Group,
     },
-    say, survey,
+    prompt::agree,
+    survey,
 };
 use crate::api::{Promote, mover::Task};
 

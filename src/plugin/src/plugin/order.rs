@@ -33,11 +33,14 @@ const TAKE_BACK_PATIENCE: Duration = Duration::from_secs(10);
 
 /// Has all pods replaced, as `kubectl rollout restart` does with a Deployment's.
 pub(super) async fn restart(pipelines: &Api<Pipeline>, name: &str) -> anyhow::Result<()> {
-    let now = Timestamp::now().round(Unit::Second)?;
-    let patch =
-        json!({ "metadata": { "annotations": { (label::RESTARTED_AT): now.to_string() } } });
     // A manifest that reverts the annotation to an earlier time restarts nothing.
-    annotate_lastingly(pipelines, name, patch).await
+    annotate_lastingly(pipelines, name, restart_patch()?).await
+}
+
+/// The patch that requests a rolling restart of a group of either kind.
+pub(super) fn restart_patch() -> anyhow::Result<serde_json::Value> {
+    let now = Timestamp::now().round(Unit::Second)?;
+    Ok(json!({ "metadata": { "annotations": { (label::RESTARTED_AT): now.to_string() } } }))
 }
 
 /// Has all passwords of the group's own users changed, and that of `clients` with them if it was made for them.

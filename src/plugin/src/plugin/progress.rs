@@ -10,10 +10,28 @@ pub(super) const POLL: Duration = Duration::from_millis(500);
 /// How long a pod may take to start before a command stops waiting.
 pub(super) const START_MAX: Duration = Duration::from_mins(5);
 const REPEAT: Duration = Duration::from_secs(10);
+/// How long [`with_progress`] waits before each line.
+const SILENCE: Duration = Duration::from_secs(2);
 
 /// Prints a line to standard error.
 pub(super) fn note(line: &str) {
     writeln!(io::stderr(), "{line}").ok();
+}
+
+/// Prints `what` and the elapsed time to standard error, until `work` ends.
+pub(super) fn with_progress<T>(
+    what: &str,
+    work: impl Future<Output = T>,
+) -> impl Future<Output = T> {
+    let (begun, mut work) = (Instant::now(), Box::pin(work));
+    async move {
+        loop {
+            if let Ok(done) = tokio::time::timeout(SILENCE, &mut work).await {
+                return done;
+            }
+            writeln!(io::stderr(), "{what} ({} s)", begun.elapsed().as_secs()).ok();
+        }
+    }
 }
 
 /// Prints a state when it changes, and every ten seconds while it does not.

@@ -10,10 +10,16 @@ use std::{
 
 use anyhow::{Context as _, ensure};
 
-use self::{cut_over::AtFence, standby::Group};
+use self::cut_over::AtFence;
 use super::{
-    agree, arguments::promote::PromoteArguments, ask, cluster::Cluster, edit,
-    remedy::spent_standby as spent, say, terminal,
+    arguments::promote::PromoteArguments,
+    cluster::Cluster,
+    edit,
+    group::Group,
+    output::say,
+    prompt::{agree, ask},
+    remedy::spent_standby as spent,
+    terminal,
 };
 use crate::api::{AdditionalService, Pipeline, Promote};
 
@@ -25,35 +31,53 @@ mod logins;
 mod obstacles;
 mod progress;
 pub(super) mod service;
-pub(super) mod shards;
-pub(super) mod standby;
+mod shards;
+mod standby;
 
 /// Short, because applications cannot write until the command has moved their Services.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const READ_TIMEOUT: Duration = Duration::from_secs(5);
 
-pub(super) async fn run(cluster: &Cluster, arguments: PromoteArguments) -> anyhow::Result<()> {
+pub(super) async fn run(
+    cluster: &Cluster,
+    group: &Group,
+    arguments: &PromoteArguments,
+) -> anyhow::Result<()> {
+    match group {
+        Group::Pipeline(it) => Box::pin(promote(cluster, group, it, arguments)).await,
+        Group::Sharded(it) => {
+            let shards = group.pipelines(cluster).await?;
+            Box::pin(shards::run(cluster, group, it, &shards, arguments)).await
+        }
+    }
+}
+
+/// `group` is the `pipeline`.
+async fn promote(
+    cluster: &Cluster,
+    group: &Group,
+    pipeline: &Pipeline,
+    arguments: &PromoteArguments,
+) -> anyhow::Result<()> {
     let name = &arguments.name;
-    let pipeline = cluster.get(name).await?;
     let standby = pipeline.spec.standby.as_ref();
     let standby = standby
         .with_context(|| format!("pipeline/{name} is not a standby: it has no spec.standby"))?;
-    let group = Group::Pipeline(Box::new(pipeline.clone()));
     if arguments.cancel {
-        return Box::pin(cut_over::cancel(cluster, &group)).await;
+        return Box::pin(cut_over::cancel(cluster, group)).await;
     }
-    let is_spent = progress::is_promoted(&pipeline);
+    let is_spent = progress::is_promoted(pipeline);
     ensure!(
         !(is_spent && arguments.prepare),
         "do not fence the source: {}",
         spent(name)
     );
-    check_services(cluster, &group, &arguments.services).await?;
+    check_services(cluster, group, &arguments.services).await?;
     if !group.has_begun() {
-        let groups = slice::from_ref(&pipeline);
+        let groups = slice::from_ref(pipeline);
         let warnings = Box::pin(check(
             cluster,
-            &group,
+            group,
             groups,
             &arguments.services,
             arguments.force,
@@ -63,7 +87,7 @@ pub(super) async fn run(cluster: &Cluster, arguments: PromoteArguments) -> anyho
         if arguments.force {
             let warnings = warnings.iter().map(|it| ["Warning: ", it, "\n"].concat());
             confirm(
-                &(warnings.collect::<String>() + &progress::risk(&pipeline)),
+                &(warnings.collect::<String>() + &progress::risk(pipeline)),
                 arguments.yes,
             )?;
             group.request(cluster, Promote::Force).await?;
@@ -73,7 +97,7 @@ pub(super) async fn run(cluster: &Cluster, arguments: PromoteArguments) -> anyho
         } else if standby.promote == Promote::Never {
             edit::ensure_not_applied(&pipeline.metadata, &["spec", "standby", "promote"])?;
             say(&progress::check(groups, &warnings, arguments.yes)?)?;
-            accept_missing_commands(groups, &arguments).await?;
+            accept_missing_commands(groups, arguments).await?;
             group.request(cluster, Promote::WhenFenced).await?;
             say(&format!(
                 "Requested the promotion. To withdraw it, run: kubectl pipeline promote {name} --cancel\n"
@@ -85,7 +109,7 @@ pub(super) async fn run(cluster: &Cluster, arguments: PromoteArguments) -> anyho
     } else {
         AtFence::Wait
     };
-    let Some(promoted) = Box::pin(cut_over::wait(cluster, &group, at_fence)).await? else {
+    let Some(promoted) = Box::pin(cut_over::wait(cluster, group, at_fence)).await? else {
         return say(&format!(
             "Ready for the cut-over. To start it, {}.\n",
             progress::FENCE

@@ -1,4 +1,4 @@
-//! The steps that `undo` and `restore --in-place` share: find the groups, ask, back up, apply.
+//! The steps that `undo` and `restore --in-place` share: check the group, ask, back up, apply.
 //!
 //! Each shard is repaired by its own pod. No pod changes a key before all have a plan and every shard has a backup.
 
@@ -8,44 +8,44 @@ use kube::ResourceExt as _;
 use pipeline_mover_api::session::{Counts, Event, Key, LiveShard, Request};
 
 use super::{
-    agree,
     arguments::data::RepairOptions,
     backup_job::{back_up, cron_job, require_backups},
     cluster::Cluster,
     error::describe,
+    group::Group,
+    prompt::agree,
     session::{
         PodRequest, Session,
         pod::{self, StoreWorker},
     },
-    sharded::{Sharded, Subject},
 };
-use crate::api::{Pipeline, shard, shard_backup::ShardedRestore};
+use crate::api::{Pipeline, ShardedPipeline, shard, shard_backup::ShardedRestore};
 
-/// The running groups that a command changes: a Pipeline, the shards of a sharded Pipeline, or one of those.
-pub(super) struct Groups {
-    /// What the user named, such as `pipeline/shop`.
-    pub(super) subject: String,
+/// The change of a group's keys in place.
+pub(super) struct Repair<'a> {
+    group: &'a Group,
+    /// The Pipelines that it writes to, each with its slots if it is a shard.
     members: Vec<(Pipeline, Option<LiveShard>)>,
 }
 
-impl Groups {
-    pub(super) async fn find(cluster: &Cluster, name: &str) -> anyhow::Result<Self> {
-        match Box::pin(Subject::find(cluster, Some(name))).await? {
-            Subject::Other => Ok(Self {
-                subject: format!("pipeline/{name}"),
-                members: vec![(cluster.get(name).await?, None)],
-            }),
-            Subject::Shard(parent) => Self::of_shards(
-                &Box::pin(Sharded::read(cluster, &parent)).await?,
-                Some(name),
-            ),
-            Subject::Sharded(it) => Self::of_shards(&it, None),
-        }
+impl<'a> Repair<'a> {
+    pub(super) async fn of(cluster: &Cluster, group: &'a Group) -> anyhow::Result<Self> {
+        let Some(name) = group.parent() else {
+            let members = vec![(group.view(), None)];
+            return Ok(Self { group, members });
+        };
+        let (parent, shards) = (cluster.parent(&name).await?, cluster.shards(&name).await?);
+        Self::of_shards(group, &parent, &shards)
     }
 
-    /// The shards of the slot map, or `only` one of them.
-    fn of_shards(sharded: &Sharded, only: Option<&str>) -> anyhow::Result<Self> {
-        let (name, template) = (sharded.name(), &sharded.parent.spec.template);
+    /// Takes the shards of the slot map, or only the one that `group` is.
+    fn of_shards(
+        group: &'a Group,
+        sharded: &ShardedPipeline,
+        shards: &[Pipeline],
+    ) -> anyhow::Result<Self> {
+        let only = (!group.is_sharded()).then(|| group.name());
+        let (name, template) = (sharded.name_any(), &sharded.spec.template);
         let parent = format!("shardedpipeline/{name}");
         ensure!(
             template.backup.is_some(),
@@ -55,7 +55,7 @@ impl Groups {
             !template.read_only,
             "{parent} rejects writes; remove spec.template.readOnly"
         );
-        let status = sharded.parent.status.clone().unwrap_or_default();
+        let status = sharded.status.clone().unwrap_or_default();
         ensure!(
             status.resharding.is_none(),
             "{parent} is resharding, so keys are moving between shards. Wait for the end: kubectl pipeline watch {name}"
@@ -68,10 +68,10 @@ impl Groups {
         let mut members = Vec::new();
         for (index, slots) in (0..).zip(&map.shards) {
             let own = shard::name(&name, index);
-            if only.is_some_and(|it| it != own) {
+            if only.as_ref().is_some_and(|it| *it != own) {
                 continue;
             }
-            let pipeline = sharded.shards.iter().find(|it| it.name_any() == own);
+            let pipeline = shards.iter().find(|it| it.name_any() == own);
             let pipeline = pipeline.with_context(|| {
                 format!("the shard {own} is missing; run: kubectl pipeline explain {name}")
             })?;
@@ -82,9 +82,8 @@ impl Groups {
             };
             members.push((pipeline.clone(), Some(live)));
         }
-        let subject = only.map_or(parent, |it| format!("pipeline/{it}"));
-        ensure!(!members.is_empty(), "{subject} has no slots");
-        Ok(Self { subject, members })
+        ensure!(!members.is_empty(), "{group} has no slots");
+        Ok(Self { group, members })
     }
 
     /// The name of each group, if it is a shard.
@@ -98,14 +97,13 @@ impl Groups {
     }
 
     /// Whether the user named a sharded Pipeline.
-    pub(super) fn has_all_shards(&self) -> bool {
-        let mut shards = self.members.iter().filter_map(|(_, shard)| shard.as_ref());
-        shards.any(|it| !it.is_alone)
+    pub(super) const fn has_all_shards(&self) -> bool {
+        self.group.is_sharded()
     }
 
     /// Fails unless the groups have an archive that can show writes to these databases.
     pub(super) fn require_archive(&self, databases: &[u32]) -> anyhow::Result<()> {
-        let subject = &self.subject;
+        let subject = self.group;
         let spec = if self.is_sharded() {
             "spec.template"
         } else {
@@ -176,9 +174,7 @@ impl Groups {
         cluster: &Cluster,
         sessions: &mut [Session<'_>],
     ) -> anyhow::Result<()> {
-        let name = self.subject.rsplit('/').next().unwrap_or_default();
-        let sharded = Box::pin(Sharded::read(cluster, name)).await?;
-        self.check_same(&Self::of_shards(&sharded, None)?)?;
+        self.check_same(&Box::pin(Self::of(cluster, self.group)).await?)?;
         for session in sessions {
             session.check_open().await?;
         }
@@ -322,10 +318,10 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
-    use crate::kubernetes::decode::Decode as _;
+    use crate::{kubernetes::decode::Decode as _, plugin::lifecycle::tests::groups};
 
     /// Two shards with masters, after `change` to the parent.
-    fn groups(only: Option<&str>, change: impl Fn(&mut Value)) -> anyhow::Result<Groups> {
+    fn repair(group: &Group, change: impl Fn(&mut Value)) -> anyhow::Result<Repair<'_>> {
         let spec = json!({ "backup": { "store": { "claimName": "c" }, "continuous": {} } });
         let status = json!({ "slotMap": { "shards": ["0-99,200", "100-199,201-16383"] } });
         let mut parent = json!({ "metadata": { "name": "shop" }, "spec": { "template": spec }, "status": status });
@@ -335,27 +331,24 @@ mod tests {
                 json!({ "metadata": { "name": name }, "spec": spec, "status": { "master": "m" } });
             Pipeline::decode_value(&shard).unwrap()
         });
-        let sharded = Sharded {
-            parent: serde_json::from_value(parent)?,
-            shards: shards.into(),
-        };
-        Groups::of_shards(&sharded, only)
+        Repair::of_shards(group, &serde_json::from_value(parent)?, &shards)
     }
 
     #[test]
     fn a_name_selects_all_shards_or_one() {
-        let all = groups(None, |_| ()).unwrap();
-        assert_eq!(all.subject, "shardedpipeline/shop");
+        let [_, shard, parent] = groups();
+        let all = repair(&parent, |_| ()).unwrap();
         assert_eq!(all.members[0].1.as_ref().unwrap().slots, "0-99,200");
         assert!(all.has_all_shards() && all.members.len() == 2);
         assert!(all.require_archive(&[0]).is_ok() && all.require_archive(&[1]).is_err());
-        let one = groups(Some("shop-s1"), |_| ()).unwrap();
+        let one = repair(&shard, |_| ()).unwrap();
         assert_eq!(one.shards().flatten().collect::<Vec<_>>(), ["shop-s1"]);
         assert!(one.is_sharded() && !one.has_all_shards());
     }
 
     #[test]
     fn a_cluster_that_is_not_at_rest_is_refused() {
+        let [.., parent] = groups();
         let resharding = json!({ "from": 2, "to": 3, "movedSlots": 0, "totalSlots": 9, "startedAt": "2027-01-01T12:00:00Z" });
         for (field, value, expected) in [
             ("resharding", resharding, "is resharding"),
@@ -370,7 +363,7 @@ mod tests {
                 "shop-s2 is missing",
             ),
         ] {
-            let found = groups(None, |it| it["status"][field] = value.clone());
+            let found = repair(&parent, |it| it["status"][field] = value.clone());
             let error = found.err().unwrap().to_string();
             assert!(error.contains(expected), "{error}");
         }
@@ -378,8 +371,9 @@ mod tests {
 
     #[test]
     fn a_plan_needs_the_same_slots_and_every_master() {
-        let planned = groups(None, |_| ()).unwrap();
-        let mut now = groups(None, |it| it["spec"]["shards"] = json!(5)).unwrap();
+        let [.., parent] = groups();
+        let planned = repair(&parent, |_| ()).unwrap();
+        let mut now = repair(&parent, |it| it["spec"]["shards"] = json!(5)).unwrap();
         planned.check_same(&now).unwrap();
         now.members[1].0.status = None;
         let error = planned.check_same(&now).unwrap_err().to_string();
@@ -388,23 +382,24 @@ mod tests {
             "{error}"
         );
         let map = json!({ "shards": ["0-99", "100-16383"] });
-        let moved = groups(None, |it| it["status"]["slotMap"] = map.clone());
+        let moved = repair(&parent, |it| it["status"]["slotMap"] = map.clone());
         assert!(planned.check_same(&moved.unwrap()).is_err());
     }
 
     #[test]
     fn a_failure_on_one_shard_names_those_that_finished() {
-        let groups = groups(None, |_| ()).unwrap();
+        let [.., parent] = groups();
+        let repair = repair(&parent, |_| ()).unwrap();
         let counts = Counts {
             restore: 2,
             delete: 1,
             keep: 0,
         };
         let both = [counts; 2].map(|it| Ok((Vec::new(), it)));
-        assert_eq!(groups.merge(both.into()).unwrap().1.restore, 4);
+        assert_eq!(repair.merge(both.into()).unwrap().1.restore, 4);
         let results = vec![Err(anyhow!("shop-s0: full")), Ok((Vec::new(), counts))];
         assert_eq!(
-            groups.merge(results).unwrap_err().to_string(),
+            repair.merge(results).unwrap_err().to_string(),
             "not every shard has finished:\n  shop-s0: full\nFinished: shop-s1, with 2 keys restored and 1 deleted."
         );
     }

@@ -28,11 +28,14 @@ use super::{
     cluster::{Cluster, of_group},
     error::describe,
     explain,
+    group::Group,
     history::History,
-    screen::Overview,
+    output::say,
+    progress::with_progress,
+    screen::{Overview, sharded},
 };
 use crate::{
-    api::{Pipeline, ShardedPipeline, names::Names, yaml},
+    api::{names::Names, yaml},
     kubernetes::{error::is_unknown_kind, kind::Kind, request::Api},
 };
 
@@ -47,7 +50,7 @@ const OPERATOR: &str = "app.kubernetes.io/name=pipelineoperator";
 
 /// The files of a report, and what could not be had.
 #[derive(Debug, Default)]
-pub(super) struct Report {
+struct Report {
     files: Vec<(String, String)>,
     missing: Vec<String>,
 }
@@ -57,7 +60,7 @@ impl Report {
     ///
     /// # Errors
     /// When the Pipeline or its pods cannot be read; all else may be missing.
-    pub(super) async fn collect(cluster: &Cluster, name: &str) -> anyhow::Result<Self> {
+    async fn collect(cluster: &Cluster, name: &str) -> anyhow::Result<Self> {
         let (pipeline, pods) = (cluster.stored(name).await?, cluster.pods(name).await?);
         let (overview, now) = (Overview::of(&pipeline.effective(), &pods), Timestamp::now());
         let events = cluster.events(&pipeline).await;
@@ -83,18 +86,18 @@ impl Report {
     }
 
     /// Reads a sharded Pipeline, and each shard into a folder of its own.
-    pub(super) async fn collect_shards(
-        cluster: &Cluster,
-        parent: &ShardedPipeline,
-        status: &str,
-        shards: &[Pipeline],
-    ) -> anyhow::Result<Self> {
-        let (mut report, name) = (Self::default(), parent.name_any());
-        report.add("status.txt", redaction::sentence(status));
-        report.add_object("shardedpipeline.yaml", parent)?;
-        report.add_events(cluster, &name).await?;
-        report.add_operator(cluster, &name).await;
-        for shard in shards {
+    async fn collect_shards(cluster: &Cluster, name: &str) -> anyhow::Result<Self> {
+        let (parent, shards) = (
+            cluster.stored_parent(name).await?,
+            cluster.shards(name).await?,
+        );
+        let status = sharded::Overview::of(&parent.effective(), &shards).text();
+        let mut report = Self::default();
+        report.add("status.txt", redaction::sentence(&status));
+        report.add_object("shardedpipeline.yaml", &parent)?;
+        report.add_events(cluster, name).await?;
+        report.add_operator(cluster, name).await;
+        for shard in &shards {
             let shard = shard.name_any();
             let Self { files, missing } = Box::pin(Self::collect(cluster, &shard)).await?;
             for (file, text) in files {
@@ -259,7 +262,7 @@ impl Report {
     ///
     /// # Errors
     /// When the file is there already, or cannot be written.
-    pub(super) fn write(&self, file: &Path) -> anyhow::Result<String> {
+    fn write(&self, file: &Path) -> anyhow::Result<String> {
         let name = file.file_name().unwrap_or_default().to_string_lossy();
         let folder = name.split('.').find(|part| !part.is_empty());
         let folder = folder.unwrap_or("report").to_owned();
@@ -289,7 +292,7 @@ impl Report {
     }
 
     /// What could not be had.
-    pub(super) fn missing(&self) -> &[String] {
+    fn missing(&self) -> &[String] {
         &self.missing
     }
 }
@@ -306,7 +309,7 @@ fn resources() -> impl Iterator<Item = ApiResource> {
 }
 
 /// Where a report is written unless somebody says otherwise.
-pub(super) fn default_file(name: &str, now: Timestamp) -> PathBuf {
+fn default_file(name: &str, now: Timestamp) -> PathBuf {
     let time = now.strftime("%Y%m%dT%H%M%SZ");
     PathBuf::from(format!("pipeline-{name}-{time}.tar.gz"))
 }
@@ -333,6 +336,35 @@ fn speaks_of(line: &str, ours: &str) -> bool {
     })
 }
 
+pub(super) async fn run(
+    cluster: &Cluster,
+    name: Option<&str>,
+    file: Option<PathBuf>,
+) -> anyhow::Result<()> {
+    let group = &Box::pin(Group::resolve(cluster, name)).await?;
+    let name = &group.name();
+    let collect = async {
+        match group {
+            Group::Pipeline(_) => Box::pin(Report::collect(cluster, name)).await,
+            Group::Sharded(_) => Box::pin(Report::collect_shards(cluster, name)).await,
+        }
+    };
+    let report = with_progress("collecting objects and logs", collect).await?;
+    let file = file.unwrap_or_else(|| default_file(name, Timestamp::now()));
+    let files = report.write(&file)?;
+    let missing = report.missing().iter().map(|why| format!("  {why}\n"));
+    let missing: String = missing.collect();
+    let missing = if missing.is_empty() {
+        missing
+    } else {
+        format!("These items could not be read:\n{missing}")
+    };
+    say(&format!(
+        "{}\n{files}{missing}The archive contains no Secret data. Review the logs before sharing it.\n",
+        file.display()
+    ))
+}
+
 #[cfg(test)]
 mod tests {
     use std::io::Read as _;
@@ -340,7 +372,7 @@ mod tests {
     use flate2::read::GzDecoder;
 
     use super::*;
-    use crate::kubernetes::decode::Decode as _;
+    use crate::{api::Pipeline, kubernetes::decode::Decode as _};
 
     #[test]
     fn every_owned_kind_but_secrets_is_reported_in_full() {

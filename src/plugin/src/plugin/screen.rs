@@ -28,6 +28,8 @@ use crate::{
     controller::observe::PodFacts,
 };
 
+pub(super) mod sharded;
+
 /// A pod whose containers have not started after this long is considered stuck.
 const START_MAX: SignedDuration = SignedDuration::from_mins(5);
 

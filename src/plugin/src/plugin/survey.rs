@@ -22,7 +22,7 @@ use self::{
     server::Details,
     tunnel::Connection,
 };
-use super::{arguments::source::Hints, cluster::Cluster, workload::Workload};
+use super::{chart::grouped, choices::Hints, cluster::Cluster, workload::Workload};
 use crate::api::label;
 
 mod address;
@@ -183,7 +183,7 @@ impl Survey {
                 ""
             },
             parts.join(", "),
-            super::chart::grouped(masters().map(|it| it.info.keys()).sum::<u64>()),
+            grouped(masters().map(|it| it.info.keys()).sum::<u64>()),
             masters()
                 .map(Member::dataset)
                 .sum::<u64>()

@@ -21,10 +21,11 @@ use super::{
     arguments::data::TopArguments,
     chart::WIDTH,
     cluster::Cluster,
-    inspection::{self, Inspected, has_replicas, with_current_image},
-    say,
+    group::Group,
+    inspection::{self, has_replicas, with_current_image},
+    output::{say, written},
     session::{self, Interrupted, PodRequest, Session, pod},
-    terminal, written,
+    terminal,
 };
 use crate::api::{Durability, Pipeline};
 
@@ -37,11 +38,12 @@ const INTERVAL_MILLIS: u64 = 2000;
 const HEIGHT: usize = 60;
 
 pub(super) async fn run(cluster: &Cluster, arguments: &TopArguments) -> anyhow::Result<()> {
-    let inspected = Inspected::find(cluster, arguments.name.as_deref()).await?;
+    let group = &Box::pin(Group::resolve(cluster, arguments.name.as_deref())).await?;
+    let pipelines = &inspection::pipelines(cluster, group).await?;
     let watch = async |image: Option<&str>| {
-        let requests = requests(cluster, &inspected, image).await?;
+        let requests = requests(cluster, group, pipelines, image).await?;
         let all = session::run_all(cluster, &requests, async |sessions| {
-            Box::pin(show(cluster, &inspected, arguments, sessions)).await
+            Box::pin(show(cluster, group, pipelines, arguments, sessions)).await
         });
         Box::pin(all).await
     };
@@ -57,14 +59,15 @@ const fn is_once(arguments: &TopArguments) -> bool {
 
 async fn requests(
     cluster: &Cluster,
-    inspected: &Inspected,
+    group: &Group,
+    pipelines: &[Pipeline],
     image: Option<&str>,
 ) -> anyhow::Result<Vec<PodRequest>> {
     let mut requests = Vec::new();
-    for pipeline in &inspected.pipelines {
+    for pipeline in pipelines {
         let worker = Box::pin(inspection::worker(cluster, pipeline, image, pod::TOP)).await?;
         requests.push(PodRequest {
-            shard: inspected.shard(pipeline),
+            shard: inspection::shard(group, pipeline),
             pod: worker.pod,
             request: Request::Watch(Watch {
                 password_files: worker.live.password_files.clone(),
@@ -79,11 +82,12 @@ async fn requests(
 
 async fn show(
     cluster: &Cluster,
-    inspected: &Inspected,
+    group: &Group,
+    pipelines: &[Pipeline],
     arguments: &TopArguments,
     sessions: &mut [Session<'_>],
 ) -> anyhow::Result<()> {
-    let names: Vec<String> = inspected.pipelines.iter().map(Pipeline::name_any).collect();
+    let names: Vec<String> = pipelines.iter().map(Pipeline::name_any).collect();
     let (mut workloads, mut throttling) =
         (Workloads::new(&cluster.namespace), Throttling::default());
     Box::pin(throttling.read(cluster, &names)).await;
@@ -92,28 +96,20 @@ async fn show(
         let throttled = Box::pin(throttling.read(cluster, &names)).await;
         // The class can change while the command runs. All shards have the same.
         let current = Box::pin(cluster.get(&names[0])).await;
-        let class = current
-            .as_ref()
-            .unwrap_or(&inspected.pipelines[0])
-            .spec
-            .durability;
-        let parts = inspected
-            .pipelines
-            .iter()
-            .zip(loads)
-            .map(|(pipeline, load)| Part {
-                shard: inspected.shard(pipeline),
-                load,
-                throttled: throttled.get(&pipeline.name_any()).copied(),
-                has_gate: class == Some(Durability::Synchronous),
-                has_replicas: has_replicas(pipeline),
-            });
+        let class = current.as_ref().unwrap_or(&pipelines[0]).spec.durability;
+        let parts = pipelines.iter().zip(loads).map(|(pipeline, load)| Part {
+            shard: inspection::shard(group, pipeline),
+            load,
+            throttled: throttled.get(&pipeline.name_any()).copied(),
+            has_gate: class == Some(Durability::Synchronous),
+            has_replicas: has_replicas(pipeline),
+        });
         let parts: Vec<Part> = parts.collect();
         if let (true, Some(problems)) = (is_once(arguments), report::all_problems(&parts)) {
             bail!("{problems}");
         }
         Box::pin(workloads.learn(cluster, report::addresses(&parts))).await;
-        let report = Report::of(&inspected.name, Timestamp::now(), &parts, &workloads);
+        let report = Report::of(&group.name(), Timestamp::now(), &parts, &workloads);
         let (width, height) = terminal::size().unwrap_or((WIDTH, HEIGHT));
         // Erasing the rest of a full line would erase its last character.
         let screen = report.text(width.saturating_sub(1), height);

@@ -8,9 +8,11 @@ use pipeline_mover_api::session::{Action, Counts, Event, Key, Request, Start, Un
 use super::{
     arguments::data::UndoArguments,
     cluster::Cluster,
+    group::Group,
+    output::say,
     progress::note,
-    repair::{Groups, listed, total},
-    require_terminal, say,
+    prompt::require_terminal,
+    repair::{Repair, listed, total},
     session::{self, Session},
     table::table,
     time::{self, show},
@@ -22,9 +24,10 @@ const LISTED: usize = 20;
 pub(super) async fn run(cluster: &Cluster, arguments: &UndoArguments) -> anyhow::Result<()> {
     let (from, to) = period(&arguments.from, &arguments.to, &Zoned::now())?;
     require_terminal(arguments.yes || arguments.dry_run)?;
-    let groups = Box::pin(Groups::find(cluster, &arguments.name)).await?;
-    groups.require_archive(&arguments.databases)?;
-    let requests = groups.requests(cluster, &arguments.repair, |worker, shard| {
+    let group = Box::pin(Group::resolve(cluster, Some(&arguments.name))).await?;
+    let repair = Box::pin(Repair::of(cluster, &group)).await?;
+    repair.require_archive(&arguments.databases)?;
+    let requests = repair.requests(cluster, &arguments.repair, |worker, shard| {
         let undo = Undo {
             live: worker.live.clone(),
             store: worker.store.clone(),
@@ -53,19 +56,19 @@ pub(super) async fn run(cluster: &Cluster, arguments: &UndoArguments) -> anyhow:
     let mut has_begun = false;
     let result = session::run_all(cluster, &requests, async |sessions| {
         let plans = try_join_all(sessions.iter_mut().map(read_plan)).await;
-        let (keys, plans): (Vec<_>, Vec<_>) = groups.unchanged(plans)?.into_iter().unzip();
-        let (text, listed) = key_table(&groups, &keys, arguments.list);
-        say(&(text + &describe(listed, &plans, &groups.subject, arguments)))?;
+        let (keys, plans): (Vec<_>, Vec<_>) = repair.unchanged(plans)?.into_iter().unzip();
+        let (text, listed) = key_table(&repair, &keys, arguments.list);
+        say(&(text + &describe(listed, &plans, &group, arguments)))?;
         sessions.iter_mut().for_each(Session::show_warnings);
         let has_work = |index: usize| plans[index].counts.restore + plans[index].counts.delete > 0;
         if arguments.dry_run || !(0..plans.len()).any(has_work) {
             return Ok(());
         }
-        let authorised = groups.authorise(cluster, sessions, arguments.yes, &arguments.repair);
+        let authorised = repair.authorise(cluster, sessions, arguments.yes, &arguments.repair);
         Box::pin(authorised).await?;
         has_begun = true;
-        let (keys, counts) = groups.apply(sessions, has_work).await?;
-        say(&(key_table(&groups, &keys, arguments.list).0 + &outcome(counts)))
+        let (keys, counts) = repair.apply(sessions, has_work).await?;
+        say(&(key_table(&repair, &keys, arguments.list).0 + &outcome(counts)))
     })
     .await;
     if has_begun && result.is_err() {
@@ -105,7 +108,7 @@ fn period(from: &str, to: &str, now: &Zoned) -> anyhow::Result<(Start, Timestamp
 }
 
 /// The table of each group's keys, and the number of keys in it.
-fn key_table(groups: &Groups, keys: &[Vec<Key>], lists_all: bool) -> (String, usize) {
+fn key_table(repair: &Repair<'_>, keys: &[Vec<Key>], lists_all: bool) -> (String, usize) {
     let actions = [
         (Action::Restore, "restore"),
         (Action::Delete, "delete"),
@@ -113,7 +116,7 @@ fn key_table(groups: &Groups, keys: &[Vec<Key>], lists_all: bool) -> (String, us
     ];
     let mut rows = Vec::new();
     for (action, word) in actions {
-        let all = groups.shards().zip(keys).flat_map(|(shard, keys)| {
+        let all = repair.shards().zip(keys).flat_map(|(shard, keys)| {
             let keys = keys.iter().filter(move |it| it.action == action);
             keys.map(move |it| {
                 let place = shard.clone().unwrap_or_else(|| it.database.to_string());
@@ -122,7 +125,7 @@ fn key_table(groups: &Groups, keys: &[Vec<Key>], lists_all: bool) -> (String, us
         });
         rows.extend(all.take(if lists_all { usize::MAX } else { LISTED }));
     }
-    let place = if groups.is_sharded() { "SHARD" } else { "DB" };
+    let place = if repair.is_sharded() { "SHARD" } else { "DB" };
     let listed = rows.len();
     let text = table(["ACTION", place, "KEY"], rows.into_iter());
     (text.unwrap_or_default(), listed)
@@ -142,7 +145,12 @@ fn outcome(counts: Counts) -> String {
     )
 }
 
-fn describe(listed: usize, plans: &[UndoPlan], subject: &str, arguments: &UndoArguments) -> String {
+fn describe(
+    listed: usize,
+    plans: &[UndoPlan],
+    subject: &Group,
+    arguments: &UndoArguments,
+) -> String {
     let Counts {
         restore,
         delete,

@@ -1,82 +1,98 @@
-//! The screen of `status`, kept up to date.
+//! The command `watch`: the screen of `status`, kept up to date.
 //!
-//! On a terminal each screen is drawn over the last, and its ages go on; elsewhere one follows the other, whenever something
-//! has changed. While the cluster cannot be read the last screen stays, and says that it may be old.
+//! On a terminal, each screen is drawn over the last, and its ages keep counting. Elsewhere, a new screen is printed after each
+//! change. While the API server cannot be read, the last screen stays, with a warning that it may be out of date.
 
 use std::time::Duration;
 
-use futures::StreamExt as _;
+use futures::{StreamExt as _, stream};
 use jiff::Timestamp;
 use tokio::time::{Instant, timeout};
 
-use super::{cluster::Cluster, error::describe, say, screen::Overview, terminal};
+use super::{
+    cluster::Cluster,
+    error::describe,
+    group::Group,
+    output::say,
+    screen::{Overview, sharded},
+    terminal,
+};
 
-/// How often ages go on, and a cluster that could not be read is tried again.
+/// How often the ages are redrawn, a failed read is retried, and a `ShardedPipeline` is polled.
 const TICK: Duration = Duration::from_secs(1);
-/// How long the cluster may take for an answer, and may tell of no change before it is asked: a watch whose packets are lost
-/// is only silent.
+/// The timeout of a read, and the longest time between two reads: a watch whose packets are lost reports no error.
 const PATIENCE: Duration = Duration::from_secs(5);
 
-/// What is shown.
-struct View {
-    overview: Overview,
-    /// Why it may be old.
-    doubt: Option<String>,
-    read: Instant,
+enum Screen {
+    Pipeline(Box<Overview>),
+    Sharded(Box<sharded::Overview>),
 }
 
-/// Shows a Pipeline until somebody has had enough.
-///
-/// # Errors
-/// When it cannot be read at first, or may not be watched.
-pub(super) async fn run(cluster: &Cluster, name: &str) -> anyhow::Result<()> {
-    let mut view = View {
-        overview: cluster.overview(name).await?,
-        doubt: None,
-        read: Instant::now(),
-    };
-    let is_terminal = terminal::is_there();
-    let mut changes = cluster.changes(name);
-    let (mut shown, mut now) = (String::new(), Timestamp::now());
-    loop {
-        let screen = view.text(now);
-        if screen != shown && is_terminal {
-            say(&terminal::in_place(&screen))?;
-        } else if screen != shown {
-            say(&format!("{screen}\n"))?;
-        }
-        shown = screen;
-        let change = timeout(TICK, changes.next()).await.ok().flatten();
-        let has_changed = change.transpose()?.is_some();
-        if has_changed || view.doubt.is_some() || view.read.elapsed() >= PATIENCE {
-            view.read(cluster, name).await;
-        }
-        if has_changed || is_terminal {
-            now = Timestamp::now();
-        }
+impl Screen {
+    async fn read(cluster: &Cluster, group: &Group) -> anyhow::Result<Self> {
+        let name = &group.name();
+        Ok(if group.is_sharded() {
+            let (parent, shards) = (cluster.parent(name).await?, cluster.shards(name).await?);
+            Self::Sharded(sharded::Overview::of(&parent, &shards).into())
+        } else {
+            let (pipeline, pods) = (cluster.get(name).await?, cluster.pods(name).await?);
+            Self::Pipeline(Overview::of(&pipeline, &pods).into())
+        })
     }
-}
 
-impl View {
-    async fn read(&mut self, cluster: &Cluster, name: &str) {
-        self.doubt = match timeout(PATIENCE, cluster.overview(name)).await {
-            Ok(Ok(overview)) => {
-                self.overview = overview;
-                None
-            }
-            Ok(Err(error)) => Some(describe(error)),
-            Err(_) => Some("the API server is not responding".to_owned()),
+    /// `doubt` is why the screen may be out of date.
+    fn text(&self, doubt: Option<&str>, now: Timestamp) -> String {
+        let (screen, phase) = match self {
+            Self::Pipeline(it) => (it.text(now), it.phase),
+            Self::Sharded(it) => (it.text(), it.colour()),
         };
-        self.read = Instant::now();
-    }
-
-    fn text(&self, now: Timestamp) -> String {
-        let screen = self.overview.text(now);
-        match &self.doubt {
+        match doubt {
             Some(doubt) => {
                 terminal::fitted(format!("This may be out of date: {doubt}\n\n{screen}"))
             }
-            None => terminal::coloured(terminal::fitted(screen), self.overview.phase),
+            None => terminal::coloured(terminal::fitted(screen), phase),
+        }
+    }
+}
+
+/// Shows a group until the user interrupts.
+///
+/// # Errors
+/// When the first read fails, or the user lacks the permission to watch.
+pub(super) async fn run(cluster: &Cluster, name: Option<&str>) -> anyhow::Result<()> {
+    let group = &Box::pin(Group::resolve(cluster, name)).await?;
+    let read = || Box::pin(Screen::read(cluster, group));
+    let (mut screen, mut read_at, mut doubt) = (read().await?, Instant::now(), None::<String>);
+    let (mut changes, interval) = if group.is_sharded() {
+        (stream::pending().boxed(), Duration::ZERO)
+    } else {
+        (cluster.changes(&group.name()), PATIENCE)
+    };
+    let is_terminal = terminal::is_there();
+    let (mut shown, mut now) = (String::new(), Timestamp::now());
+    loop {
+        let text = screen.text(doubt.as_deref(), now);
+        if text != shown && is_terminal {
+            say(&terminal::in_place(&text))?;
+        } else if text != shown {
+            say(&format!("{text}\n"))?;
+        }
+        shown = text;
+        let change = timeout(TICK, changes.next()).await.ok().flatten();
+        let has_changed = change.transpose()?.is_some();
+        if has_changed || doubt.is_some() || read_at.elapsed() >= interval {
+            doubt = match timeout(PATIENCE, read()).await {
+                Ok(Ok(present)) => {
+                    screen = present;
+                    None
+                }
+                Ok(Err(error)) => Some(describe(error)),
+                Err(_) => Some("the API server is not responding".to_owned()),
+            };
+            read_at = Instant::now();
+        }
+        if has_changed || is_terminal {
+            now = Timestamp::now();
         }
     }
 }

@@ -9,16 +9,15 @@ use super::{
     arguments::data::WritesArguments,
     backup_job::cron_job,
     cluster::Cluster,
+    group::Group,
+    output::{say, written},
     progress::note,
-    say,
     session::{
         self, Session,
         pod::{self, StoreWorker},
     },
-    sharded::Subject,
     table::table,
     time::{self, show},
-    written,
 };
 use crate::api::Pipeline;
 
@@ -59,12 +58,13 @@ pub(super) async fn run(cluster: &Cluster, arguments: WritesArguments) -> anyhow
         values: arguments.values,
         limit: Some(arguments.limit).filter(|limit| *limit > 0),
     };
-    let subject = Box::pin(Subject::find(cluster, arguments.name.as_deref())).await?;
-    if let Subject::Sharded(it) = subject {
-        return Box::pin(shards::run(cluster, &it, &arguments, since, search)).await;
-    }
-    let name = cluster.name(arguments.name.clone()).await?;
-    let worker = Box::pin(worker(cluster, &cluster.get(&name).await?)).await?;
+    let pipeline = match Box::pin(Group::resolve(cluster, arguments.name.as_deref())).await? {
+        Group::Pipeline(it) => it,
+        Group::Sharded(it) => {
+            return Box::pin(shards::run(cluster, &it, &arguments, since, search)).await;
+        }
+    };
+    let worker = Box::pin(worker(cluster, &pipeline)).await?;
     let request = Request::Search(search(worker.store, worker.server));
     let found = session::run(cluster, &worker.pod, &request, async |session| {
         Ok(read_archive(session).await?.1)

@@ -4,7 +4,8 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand, ValueHint};
 
-use super::{Format, data::RepairOptions};
+use super::data::RepairOptions;
+use crate::plugin::output::Format;
 
 /// The commands for backups.
 #[derive(Clone, Debug, Eq, PartialEq, Subcommand)]

@@ -2,7 +2,7 @@
 
 use clap::{Args, ValueHint};
 
-use super::Format;
+use crate::plugin::output::Format;
 
 #[derive(Args, Clone, Debug, Default, Eq, PartialEq)]
 pub(crate) struct DrillArguments {

@@ -21,7 +21,7 @@ use pipeline_mover_api::{
 use super::{cron_job, require_backups};
 use crate::{
     api::{
-        BackupSpec, BootstrapSpec, Pipeline,
+        BackupSpec, BootstrapSpec, Pipeline, ShardedPipeline,
         image::{DUKE, DUKE_VARIABLE},
         mover::COMPONENT,
     },
@@ -31,11 +31,10 @@ use crate::{
     },
     kubernetes::request::Api,
     plugin::{
-        agree,
         cluster::Cluster,
         progress::{POLL, Progress, note},
+        prompt::agree,
         session::{pod, with_pod},
-        sharded::Sharded,
         terminal,
     },
     render::{self, follow::LinkState, network_policy::OPERATOR, tls},
@@ -61,19 +60,13 @@ pub(super) async fn read(
 /// What all shards can restore together. A manifest has no shards.
 pub(super) async fn read_shards(
     cluster: &Cluster,
-    sharded: &Sharded,
+    parent: &ShardedPipeline,
+    shards: &[Pipeline],
     image: Option<&str>,
     start_max: Duration,
 ) -> anyhow::Result<Catalogue> {
-    let Some(first) = sharded.shards.first() else {
-        return Box::pin(read(
-            cluster,
-            &sharded.parent.as_pipeline(),
-            true,
-            image,
-            start_max,
-        ))
-        .await;
+    let Some(first) = shards.first() else {
+        return Box::pin(read(cluster, &parent.as_pipeline(), true, image, start_max)).await;
     };
     let mut pod = render::backup::listing_pod(&cron_job(cluster, first).await?);
     let mut variables = pod::mover(&mut pod)?.env.iter_mut().flatten();

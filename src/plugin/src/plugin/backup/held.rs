@@ -2,7 +2,7 @@
 
 use crate::{
     api::{HeldBackup, Pipeline},
-    plugin::{agree, progress::note, table},
+    plugin::{progress::note, prompt::agree, table},
 };
 
 pub(super) const EXPLANATION: &str = "Data was lost after these backups, so they do not expire. \

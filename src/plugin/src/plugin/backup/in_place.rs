@@ -12,9 +12,11 @@ use super::preflight;
 use crate::plugin::{
     arguments::backup::RestoreArguments,
     cluster::Cluster,
+    group::Group,
+    output::say,
     progress::note,
-    repair::Groups,
-    require_terminal, say,
+    prompt::require_terminal,
+    repair::Repair,
     session::{self, Session},
     time::show,
 };
@@ -24,8 +26,9 @@ pub(super) async fn run(cluster: &Cluster, arguments: &RestoreArguments) -> anyh
     let target = target.context("--in-place needs --to-time, --before-flush or --backup")?;
     require_terminal(arguments.yes || arguments.dry_run)?;
     let name = arguments.name.as_deref().unwrap_or_default();
-    let groups = Box::pin(Groups::find(cluster, name)).await?;
-    let requests = groups.requests(cluster, &arguments.repair, |worker, shard| {
+    let group = Box::pin(Group::resolve(cluster, Some(name))).await?;
+    let repair = Box::pin(Repair::of(cluster, &group)).await?;
+    let requests = repair.requests(cluster, &arguments.repair, |worker, shard| {
         let rollback = Rollback {
             live: worker.live.clone(),
             store: worker.store.clone(),
@@ -40,9 +43,9 @@ pub(super) async fn run(cluster: &Cluster, arguments: &RestoreArguments) -> anyh
     let requests = Box::pin(requests).await?;
     let mut begun = None;
     let result = session::run_all(cluster, &requests, async |sessions| {
-        let planned = Box::pin(plan(sessions, &target, groups.has_all_shards())).await;
-        let (chosen, plans) = groups.unchanged(planned)?;
-        let (subject, time) = (&groups.subject, time_of(&plans));
+        let planned = Box::pin(plan(sessions, &target, repair.has_all_shards())).await;
+        let (chosen, plans) = repair.unchanged(planned)?;
+        let (subject, time) = (&group, time_of(&plans));
         let now: u64 = plans.iter().map(|it| it.keys_now).sum();
         let then: u64 = plans.iter().map(|it| it.keys_then).sum();
         say(&format!(
@@ -53,9 +56,9 @@ pub(super) async fn run(cluster: &Cluster, arguments: &RestoreArguments) -> anyh
         if arguments.dry_run {
             return Ok(());
         }
-        Box::pin(groups.authorise(cluster, sessions, arguments.yes, &arguments.repair)).await?;
+        Box::pin(repair.authorise(cluster, sessions, arguments.yes, &arguments.repair)).await?;
         begun = plans.first().map(|plan| repetition(&chosen, plan));
-        let (_, counts) = groups.apply(sessions, |_| true).await?;
+        let (_, counts) = repair.apply(sessions, |_| true).await?;
         say(&format!(
             "Rolled {subject} back to {time}: restored {} keys and deleted {}.\n",
             counts.restore, counts.delete

@@ -9,12 +9,10 @@ use super::{catalogue, held, require_backups};
 use crate::{
     api::{BackupStatus, ConditionType, Pipeline, StoredBackup, condition},
     plugin::{
-        arguments::Format,
         cluster::Cluster,
+        output::{Format, say, written},
         progress::START_MAX,
-        say,
         table::{age, size, table},
-        written,
     },
 };
 
@@ -28,26 +26,18 @@ struct Listing {
 
 pub(super) async fn run(
     cluster: &Cluster,
-    manifest: Option<Pipeline>,
-    name: Option<String>,
+    pipeline: &Pipeline,
+    is_from_file: bool,
     all: bool,
     image: Option<&str>,
     output: Option<Format>,
 ) -> anyhow::Result<()> {
-    let is_from_file = manifest.is_some();
-    let pipeline = match manifest {
-        Some(pipeline) => Pipeline {
-            status: None,
-            ..pipeline
-        },
-        None => cluster.get(&cluster.name(name).await?).await?,
-    };
-    require_backups(&pipeline)?;
+    require_backups(pipeline)?;
     let found = if all || is_from_file {
         Some(
             Box::pin(catalogue::read(
                 cluster,
-                &pipeline,
+                pipeline,
                 is_from_file,
                 image,
                 START_MAX,
@@ -57,7 +47,7 @@ pub(super) async fn run(
     } else {
         None
     };
-    show(&pipeline, found, output)
+    show(pipeline, found, output)
 }
 
 /// Prints what was `found` in the store, or else what the status has.

@@ -17,14 +17,14 @@ use crate::{
     },
     controller::resolve::{Defaults, resolve},
     plugin::{
-        arguments::{Format, backup::RestoreArguments},
+        arguments::backup::RestoreArguments,
         cluster::Cluster,
         edit,
         error::describe,
+        output::{Format, say, written},
         progress::{POLL, Progress, START_MAX, note},
-        protection, say,
+        protection,
         session::Interrupted,
-        written,
     },
 };
 
@@ -46,30 +46,20 @@ const TRANSIENT: [&str; 4] = [
 
 pub(super) async fn run(
     cluster: anyhow::Result<Cluster>,
-    manifest: Option<Pipeline>,
+    source: &Pipeline,
     arguments: &RestoreArguments,
 ) -> anyhow::Result<()> {
     let target = preflight::target(arguments, &Zoned::now())?;
-    if let Some(source) = manifest.as_ref().filter(|_| arguments.dry_run) {
+    if arguments.dry_run {
         return derive(source, arguments, target)?.print();
     }
     let cluster = &cluster?;
-    let source = match manifest {
-        Some(source) => source,
-        None => cluster
-            .get(arguments.name.as_deref().unwrap_or_default())
-            .await
-            .context("reading the source; if it was deleted, pass its manifest with --file")?,
-    };
-    let derived = derive(&source, arguments, target)?;
-    if arguments.dry_run {
-        return derived.print();
-    }
+    let derived = derive(source, arguments, target)?;
     let (name, is_from_file) = (derived.new.name_any(), arguments.file.is_some());
     let existing = unfinished(cluster, &derived.new).await?;
     if !arguments.yes {
         let image = arguments.image.as_deref();
-        Box::pin(check(cluster, &source, &derived, is_from_file, image)).await?;
+        Box::pin(check(cluster, source, &derived, is_from_file, image)).await?;
     }
     if existing.is_some() {
         Box::pin(correct(cluster, &derived.new, is_from_file)).await?;

@@ -8,11 +8,10 @@ use super::{back_up_and_release, catalogue, list};
 use crate::{
     api::{BackupSpec, BackupStatus, Pipeline, ShardedPipeline},
     plugin::{
-        arguments::Format,
         cluster::Cluster,
         error::describe,
+        output::Format,
         progress::{START_MAX, note},
-        sharded::Sharded,
     },
 };
 
@@ -26,18 +25,18 @@ pub(super) fn require_backups(parent: &ShardedPipeline) -> anyhow::Result<&Backu
 /// Backs up all shards at once. One that fails does not stop the others.
 pub(super) async fn back_up_all(
     cluster: &Cluster,
-    sharded: &Sharded,
+    parent: &ShardedPipeline,
+    shards: &[Pipeline],
     no_wait: bool,
     release: &[String],
 ) -> anyhow::Result<()> {
-    require_backups(&sharded.parent)?;
-    let name = sharded.name();
+    require_backups(parent)?;
+    let name = parent.name_any();
     ensure!(
-        !sharded.shards.is_empty(),
+        !shards.is_empty(),
         "{name} has no shards yet; run: kubectl pipeline explain {name}"
     );
-    if sharded
-        .parent
+    if parent
         .status
         .as_ref()
         .is_some_and(|it| it.resharding.is_some())
@@ -46,11 +45,10 @@ pub(super) async fn back_up_all(
             "Slots are moving, so these backups may not fit together. The operator takes new ones afterwards.",
         );
     }
-    let backups = sharded
-        .shards
+    let backups = shards
         .iter()
         .map(|it| Box::pin(back_up_and_release(cluster, it, no_wait, release)));
-    let results = join_all(backups).await.into_iter().zip(&sharded.shards);
+    let results = join_all(backups).await.into_iter().zip(shards);
     let failures: Vec<String> = results
         .filter_map(|(result, shard)| {
             Some(format!("{}: {}", shard.name_any(), describe(result.err()?)))
@@ -67,31 +65,32 @@ pub(super) async fn back_up_all(
 /// Lists the store if `all` is set, as it must be for a manifest, and otherwise what the status has.
 pub(super) async fn list(
     cluster: &Cluster,
-    sharded: &Sharded,
+    parent: &ShardedPipeline,
+    shards: &[Pipeline],
     all: bool,
     image: Option<&str>,
     output: Option<Format>,
 ) -> anyhow::Result<()> {
-    let store = require_backups(&sharded.parent)?.store.location();
+    let store = require_backups(parent)?.store.location();
     let found = if all {
-        Some(Box::pin(catalogue::read_shards(cluster, sharded, image, START_MAX)).await?)
+        Some(
+            Box::pin(catalogue::read_shards(
+                cluster, parent, shards, image, START_MAX,
+            ))
+            .await?,
+        )
     } else {
         note(
             "These are the newest backups of the shards. Any of their IDs restores all shards, and --all lists older ones.",
         );
         None
     };
-    list::show(&with_backups(sharded, store), found, output)
+    list::show(&with_backups(parent, shards, store), found, output)
 }
 
-fn with_backups(sharded: &Sharded, store: String) -> Pipeline {
-    let common = sharded
-        .parent
-        .status
-        .as_ref()
-        .and_then(|it| it.backup.as_ref());
-    let own = sharded
-        .shards
+fn with_backups(parent: &ShardedPipeline, shards: &[Pipeline], store: String) -> Pipeline {
+    let common = parent.status.as_ref().and_then(|it| it.backup.as_ref());
+    let own = shards
         .iter()
         .filter_map(|it| it.status.as_ref()?.backup.as_ref());
     let mut stored = BackupStatus {
@@ -107,7 +106,7 @@ fn with_backups(sharded: &Sharded, store: String) -> Pipeline {
     stored
         .flushes
         .sort_by_key(|it| std::cmp::Reverse(it.time.0));
-    let mut pipeline = sharded.parent.as_pipeline();
+    let mut pipeline = parent.as_pipeline();
     pipeline.status.get_or_insert_default().backup = Some(stored);
     pipeline
 }

@@ -8,12 +8,13 @@ use kube::api::ObjectMeta;
 
 use super::{Import, Request, Running, default_name};
 use crate::plugin::{
-    arguments::source::{Hints, ImportArguments, Output},
+    arguments::source::{ImportArguments, Output},
+    choices::Hints,
     cluster::Cluster,
+    group::Group,
     manifest,
+    output::say,
     progress::note,
-    promote::standby::Group,
-    say,
     survey::{self, Survey},
 };
 

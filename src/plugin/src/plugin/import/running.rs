@@ -10,7 +10,7 @@ use super::{conversion::Conversion, server, shards};
 use crate::{
     api::{MASTER_NAME, defaults, image, quantity, share},
     plugin::{
-        arguments::source::Choices,
+        choices::Choices,
         survey::{Survey, member::Role},
     },
 };

@@ -17,7 +17,7 @@ use super::inventory;
 use crate::{
     api::{label, mover::TASK},
     kubernetes::decode::Decode as _,
-    plugin::{cluster::Cluster, edit, promote::standby::Group},
+    plugin::{cluster::Cluster, edit, group::Group},
     render::hash,
 };
 

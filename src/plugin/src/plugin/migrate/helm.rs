@@ -20,7 +20,7 @@ use super::{gitops, record::Record, secrets};
 use crate::{
     api::label,
     kubernetes::request::Api,
-    plugin::{cluster::Cluster, edit, import, promote::standby::Group},
+    plugin::{cluster::Cluster, edit, group::Group, import},
 };
 
 const RELEASE_NAME: &str = "meta.helm.sh/release-name";

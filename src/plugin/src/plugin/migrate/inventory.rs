@@ -16,7 +16,7 @@ use crate::{
         shard,
     },
     kubernetes::request::Api,
-    plugin::{cluster::Cluster, promote::standby::Group},
+    plugin::{cluster::Cluster, group::Group},
 };
 
 /// The API group of Pipelines.

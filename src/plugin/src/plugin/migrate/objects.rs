@@ -25,9 +25,9 @@ use crate::{
     plugin::{
         cluster::Cluster,
         edit,
+        group::Group,
+        output::say,
         progress::{POLL, START_MAX},
-        promote::standby::Group,
-        say,
     },
 };
 

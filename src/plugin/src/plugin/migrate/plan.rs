@@ -14,8 +14,9 @@ use crate::{
         arguments::source::MigrateArguments,
         cluster::Cluster,
         edit,
+        group::Group,
         import::{self, NewSecret, Request, Running},
-        promote::{service, standby::Group},
+        promote::service,
         survey::{self, Survey, member::Role, route},
     },
 };

@@ -18,7 +18,7 @@ use crate::{
     kubernetes::decode::Decode as _,
     plugin::{
         cluster::Cluster,
-        promote::standby::Group,
+        group::Group,
         survey::{self, member::Member},
     },
 };

@@ -6,7 +6,7 @@ use anyhow::{Context as _, ensure};
 use k8s_openapi::{ByteString, api::core::v1::Secret};
 use kube::api::ObjectMeta;
 
-use crate::plugin::{cluster::Cluster, import::NewSecret, promote::standby::Group};
+use crate::plugin::{cluster::Cluster, group::Group, import::NewSecret};
 
 /// The Secrets with the group's passwords and certificate.
 pub(super) fn of(group: &Group) -> BTreeSet<String> {

@@ -12,7 +12,7 @@ use crate::{
     api::{REDIS_PORT, REDIS_TLS_PORT, label, names::Names},
     plugin::{
         cluster::Cluster,
-        promote::standby::Group,
+        group::Group,
         survey::{credentials, material, member::Role, tunnel::Tls},
     },
     render::{client::PASSWORD, user::Identity},

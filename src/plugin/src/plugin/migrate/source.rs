@@ -13,7 +13,7 @@ use super::{
 use crate::{
     api::{REDIS_PORT, REDIS_TLS_PORT, access::CLIENT_USER, image},
     plugin::{
-        arguments::source::Hints,
+        choices::Hints,
         cluster::Cluster,
         survey::{
             self, Survey, credentials,

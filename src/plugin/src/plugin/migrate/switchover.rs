@@ -32,11 +32,9 @@ use crate::{
         cluster::Cluster,
         edit,
         error::describe,
+        group::Group,
         progress::{START_MAX, note},
-        promote::{
-            cut_over::{self, AtFence},
-            standby::Group,
-        },
+        promote::cut_over::{self, AtFence},
         survey::{self, member::Role},
     },
     render::service::POD_NAME,

@@ -10,9 +10,8 @@ use crate::{
     api::{ConditionType, Pipeline, Reason, condition},
     plugin::{
         cluster::Cluster,
+        group::Group,
         progress::{Progress, START_MAX},
-        promote::standby::Group,
-        sharded::Sharded,
     },
 };
 
@@ -50,13 +49,13 @@ pub(super) async fn read(
     cluster: &Cluster,
     group: &Group,
 ) -> anyhow::Result<(Group, Vec<Pipeline>)> {
-    if group.is_sharded() {
-        let Sharded { parent, shards } = Box::pin(Sharded::read(cluster, &group.name())).await?;
-        return Ok((Group::Sharded(parent.into()), shards));
-    }
-    let present = group.reread(cluster).await?;
-    let present = present.with_context(|| format!("{group} was deleted"))?;
-    let followers = vec![present.view()];
+    let present = if group.is_sharded() {
+        Group::Sharded(cluster.parent(&group.name()).await?.into())
+    } else {
+        let present = group.reread(cluster).await?;
+        present.with_context(|| format!("{group} was deleted"))?
+    };
+    let followers = present.pipelines(cluster).await?;
     Ok((present, followers))
 }
 

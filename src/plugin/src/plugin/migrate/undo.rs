@@ -22,13 +22,14 @@ use super::{
 use crate::{
     api::{Pipeline, label},
     plugin::{
-        agree,
         arguments::source::MigrateArguments,
         cluster::Cluster,
         error::describe,
+        group::Group,
+        output::say,
         progress::{POLL, START_MAX},
-        promote::{confirm, standby::Group},
-        say,
+        promote::confirm,
+        prompt::agree,
         survey::member::Role,
     },
 };

@@ -11,9 +11,8 @@ use tokio::time::{sleep, timeout};
 use super::{
     POLL_INTERVAL, READ_TIMEOUT, force, link,
     progress::{Progress, Steps},
-    standby::Group,
 };
-use crate::plugin::{cluster::Cluster, error::describe, say};
+use crate::plugin::{cluster::Cluster, error::describe, group::Group, output::say};
 
 /// How long the source may reject writes before the command gives up a promotion that has not begun.
 const FENCED_MAX: Duration = Duration::from_secs(30);

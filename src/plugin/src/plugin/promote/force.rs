@@ -12,7 +12,7 @@ use tokio::time::{sleep, timeout};
 use super::{POLL_INTERVAL, link, progress};
 use crate::{
     api::{ConditionType, FollowStage, Phase, Pipeline, follow::AWAITS_FENCE, label},
-    plugin::{cluster::Cluster, error::describe, say},
+    plugin::{cluster::Cluster, error::describe, output::say},
 };
 
 /// The limit for the start of the Dukes, and again for the last writes.

@@ -15,7 +15,7 @@ use crate::{
         ConditionType, PasswordSecret, Pipeline, Promote, access::CLIENT_USER, condition,
         rights::RESERVED_USERS,
     },
-    plugin::{cluster::Cluster, error::describe, say},
+    plugin::{cluster::Cluster, error::describe, output::say},
     render::{
         client::{PASSWORD, USERNAME},
         tls::text,

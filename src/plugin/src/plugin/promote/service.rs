@@ -9,11 +9,10 @@ use k8s_openapi::api::core::v1::Service;
 use kube::{ResourceExt as _, api::PostParams};
 use serde_json::json;
 
-use super::standby::Group;
 use crate::{
     api::{AdditionalService, Pipeline, ServiceTarget, label},
     controller::resolve::{Defaults, resolve},
-    plugin::{cluster::Cluster, edit::MANAGER, say},
+    plugin::{cluster::Cluster, edit::MANAGER, group::Group, output::say},
     render,
 };
 

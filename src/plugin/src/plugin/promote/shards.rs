@@ -8,23 +8,25 @@ use super::{
     cut_over::{self, AtFence},
     finding, finish, force,
     progress::{self, FENCE, Progress},
-    standby::Group,
 };
 use crate::{
     api::{FollowStage, Pipeline, Promote, ShardedPipeline, sharded::ShardedStandby},
-    plugin::{arguments::promote::PromoteArguments, cluster::Cluster, edit, say},
+    plugin::{
+        arguments::promote::PromoteArguments, cluster::Cluster, edit, group::Group, output::say,
+    },
 };
 
 const PROMOTE: [&str; 4] = ["spec", "template", "standby", "promote"];
 
-pub(in crate::plugin) async fn run(
+/// `group` is the `parent`.
+pub(super) async fn run(
     cluster: &Cluster,
+    group: &Group,
     parent: &ShardedPipeline,
     shards: &[Pipeline],
     arguments: &PromoteArguments,
 ) -> anyhow::Result<()> {
     let name = &arguments.name;
-    let group = Group::Sharded(Box::new(parent.clone()));
     parent.spec.template.standby.as_ref().with_context(|| {
         format!("shardedpipeline/{name} is not a standby: it has no spec.template.standby")
     })?;
@@ -33,15 +35,15 @@ pub(in crate::plugin) async fn run(
         "shardedpipeline/{name} follows no source; for the cause, run: kubectl pipeline explain {name}"
     );
     if arguments.cancel {
-        return Box::pin(cut_over::cancel(cluster, &group)).await;
+        return Box::pin(cut_over::cancel(cluster, group)).await;
     }
     ensure!(
         !(arguments.prepare && group.has_begun()),
         "the promotion of shardedpipeline/{name} has begun or finished; run the command without --prepare"
     );
-    check_services(cluster, &group, &arguments.services).await?;
+    check_services(cluster, group, &arguments.services).await?;
     if !group.has_begun() {
-        Box::pin(begin(cluster, &group, parent, shards, arguments)).await?;
+        Box::pin(begin(cluster, group, parent, shards, arguments)).await?;
     } else if arguments.force
         && standby(parent).is_some_and(|it| it.stage == FollowStage::Promoting && !it.forced)
     {
@@ -59,7 +61,7 @@ pub(in crate::plugin) async fn run(
     } else {
         AtFence::Try
     };
-    let Some(promoted) = Box::pin(cut_over::wait(cluster, &group, at_fence)).await? else {
+    let Some(promoted) = Box::pin(cut_over::wait(cluster, group, at_fence)).await? else {
         return say(&format!(
             "Ready for the cut-over. To start it, run this command without --prepare, or {FENCE}.\n"
         ));
@@ -246,7 +248,8 @@ mod tests {
             ..PromoteArguments::default()
         };
         let shards = [serde_json::from_value(shard).unwrap()];
-        let ran = Box::pin(run(&cluster, &shop, &shards, &arguments)).await;
+        let group = Group::Sharded(shop.clone().into());
+        let ran = Box::pin(run(&cluster, &group, &shop, &shards, &arguments)).await;
         // After a fence, the error would begin with a warning about that.
         let expected = "the promotion of shardedpipeline/shop was withdrawn";
         assert_eq!(ran.unwrap_err().to_string(), expected);

@@ -1,94 +1,15 @@
-//! A Pipeline or a `ShardedPipeline`, for the steps of a promotion that are the same for both.
+//! The steps of a promotion that are the same for a Pipeline and a `ShardedPipeline`.
 
-use std::fmt;
-
-use anyhow::Context as _;
-use kube::{ResourceExt as _, api::ObjectMeta};
-use serde_json::{Value, json};
+use kube::ResourceExt as _;
+use serde_json::json;
 
 use super::progress::{self, Progress};
 use crate::{
-    api::{FollowStage, Pipeline, Promote, ShardedPipeline, shard},
-    plugin::{cluster::Cluster, edit},
+    api::{FollowStage, Promote, shard},
+    plugin::{cluster::Cluster, group::Group},
 };
 
-#[derive(Clone, Debug)]
-pub(in crate::plugin) enum Group {
-    Pipeline(Box<Pipeline>),
-    Sharded(Box<ShardedPipeline>),
-}
-
-/// As kubectl names it.
-impl fmt::Display for Group {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let kind = if self.is_sharded() {
-            "shardedpipeline"
-        } else {
-            "pipeline"
-        };
-        write!(f, "{kind}/{}", self.name())
-    }
-}
-
 impl Group {
-    /// The group of either kind that has this name, with the spec that the user wrote.
-    pub(in crate::plugin) async fn find(
-        cluster: &Cluster,
-        name: &str,
-    ) -> anyhow::Result<Option<Self>> {
-        let found = cluster.pipelines.get_opt(name).await;
-        if let Some(pipeline) = found.with_context(|| format!("reading pipeline/{name}"))? {
-            return Ok(Some(Self::Pipeline(pipeline.into())));
-        }
-        let found = cluster.api::<ShardedPipeline>().get_opt(name).await;
-        let found = found.with_context(|| format!("reading shardedpipeline/{name}"))?;
-        Ok(found.map(|it| Self::Sharded(it.into())))
-    }
-
-    /// Its present state, unless it was deleted.
-    pub(in crate::plugin) async fn reread(&self, cluster: &Cluster) -> kube::Result<Option<Self>> {
-        let name = self.name();
-        Ok(if self.is_sharded() {
-            let found = cluster.api::<ShardedPipeline>().get_opt(&name).await?;
-            found.map(|it| Self::Sharded(it.into()))
-        } else {
-            let found = cluster.pipelines.get_opt(&name).await?;
-            found.map(|it| Self::Pipeline(it.into()))
-        })
-    }
-
-    pub(in crate::plugin) const fn is_sharded(&self) -> bool {
-        matches!(self, Self::Sharded(_))
-    }
-
-    pub(in crate::plugin) fn metadata(&self) -> &ObjectMeta {
-        match self {
-            Self::Pipeline(it) => &it.metadata,
-            Self::Sharded(it) => &it.metadata,
-        }
-    }
-
-    pub(in crate::plugin) fn name(&self) -> String {
-        self.metadata().name.clone().unwrap_or_default()
-    }
-
-    /// The effective spec or template, as a Pipeline.
-    pub(in crate::plugin) fn view(&self) -> Pipeline {
-        match self {
-            Self::Pipeline(it) => it.effective(),
-            Self::Sharded(it) => it.effective().as_pipeline(),
-        }
-    }
-
-    /// The path from the object to the spec of its servers.
-    pub(in crate::plugin) const fn root(&self) -> &'static [&'static str] {
-        if self.is_sharded() {
-            &["spec", "template"]
-        } else {
-            &["spec"]
-        }
-    }
-
     /// The Pipeline whose link can reach all servers of the source.
     pub(super) fn with_link(&self) -> String {
         match self {
@@ -114,36 +35,6 @@ impl Group {
             Self::Pipeline(it) => Progress::of(&it.effective()),
             Self::Sharded(it) => Progress::of_shards(it),
         }
-    }
-
-    /// Merges a change into the object, unless that was replaced.
-    pub(in crate::plugin) async fn patch(
-        &self,
-        cluster: &Cluster,
-        mut patch: Value,
-    ) -> anyhow::Result<Self> {
-        let name = self.name();
-        patch["metadata"]["uid"] = json!(self.metadata().uid);
-        let patched = if self.is_sharded() {
-            let patched =
-                Box::pin(edit::patch(&cluster.api::<ShardedPipeline>(), &name, patch)).await;
-            patched.map(|it| Self::Sharded(it.into()))
-        } else {
-            let patched = Box::pin(edit::patch(&cluster.pipelines, &name, patch)).await;
-            patched.map(|it| Self::Pipeline(it.into()))
-        };
-        patched.with_context(|| format!("patching {self}"))
-    }
-
-    /// Merges a change into the spec of its servers.
-    pub(in crate::plugin) async fn change(
-        &self,
-        cluster: &Cluster,
-        change: Value,
-    ) -> anyhow::Result<Self> {
-        let keys = self.root().iter().rev();
-        let patch = keys.fold(change, |inner, key| json!({ *key: inner }));
-        self.patch(cluster, patch).await
     }
 
     pub(in crate::plugin) async fn request(

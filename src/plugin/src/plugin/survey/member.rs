@@ -16,7 +16,7 @@ use super::{
 };
 use crate::{
     api::{DUKE_PORT, access::CLIENT_USER},
-    plugin::{arguments::source::Hints, cluster::Cluster},
+    plugin::{choices::Hints, cluster::Cluster},
     redis_client::info::Info,
 };
 

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use anyhow::ensure;
 use futures::future::try_join_all;
 use jiff::Timestamp;
+use kube::ResourceExt as _;
 use pipeline_mover_api::{
     Store,
     session::{Coverage, Minute, Request, Search, Server, Write},
@@ -14,16 +15,14 @@ use serde::Serialize;
 
 use super::{Found, line, read_archive, stopped_after, worker};
 use crate::{
-    api::shard,
+    api::{ShardedPipeline, shard},
     plugin::{
         arguments::data::WritesArguments,
         cluster::Cluster,
+        output::{say, written},
         progress::note,
-        say,
         session::{self, PodRequest, Session},
-        sharded::Sharded,
         table::table,
-        written,
     },
 };
 
@@ -45,23 +44,24 @@ struct OfShard<T> {
 
 pub(super) async fn run(
     cluster: &Cluster,
-    sharded: &Sharded,
+    parent: &ShardedPipeline,
     arguments: &WritesArguments,
     since: Timestamp,
     search: impl Fn(Store, Server) -> Search,
 ) -> anyhow::Result<()> {
-    let name = sharded.name();
+    let name = parent.name_any();
+    let shards = cluster.shards(&name).await?;
     ensure!(
-        sharded.parent.spec.template.backup.is_some(),
+        parent.spec.template.backup.is_some(),
         "shardedpipeline/{name} has no backups; set spec.template.backup.store"
     );
     ensure!(
-        !sharded.shards.is_empty(),
+        !shards.is_empty(),
         "{name} has no shards yet; run: kubectl pipeline explain {name}"
     );
-    let step = u16::try_from(sharded.shards.len())?;
+    let step = u16::try_from(shards.len())?;
     let (mut requests, mut found) = (Vec::new(), BTreeMap::new());
-    for (first, pipeline) in (0..).zip(&sharded.shards) {
+    for (first, pipeline) in (0..).zip(&shards) {
         let index = pipeline.spec.shard.as_ref().map_or(first, |it| it.index);
         let worker = Box::pin(worker(cluster, pipeline)).await?;
         let store = Store {

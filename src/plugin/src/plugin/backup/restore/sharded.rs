@@ -13,17 +13,17 @@ use super::{
 };
 use crate::{
     api::{
-        ShardedPipeline, image, label, names::Names, shard_backup::RestoreStage, sharded::NAME_MAX,
+        Pipeline, ShardedPipeline, image, label, names::Names, shard_backup::RestoreStage,
+        sharded::NAME_MAX,
     },
+    kubernetes::request::Api,
     plugin::{
-        arguments::{Format, backup::RestoreArguments},
+        arguments::backup::RestoreArguments,
         backup::{catalogue, preflight, sharded::require_backups},
         cluster::Cluster,
         edit,
+        output::{Format, say, written},
         progress::{POLL, Progress, START_MAX, note},
-        say,
-        sharded::{Sharded, api},
-        written,
     },
 };
 
@@ -31,14 +31,15 @@ const SUFFIX: &str = "-restored";
 
 pub(in crate::plugin::backup) async fn run(
     cluster: anyhow::Result<Cluster>,
-    source: &Sharded,
+    source: &ShardedPipeline,
+    shards: &[Pipeline],
     arguments: &RestoreArguments,
 ) -> anyhow::Result<()> {
     let target = preflight::target(arguments, &Zoned::now())?;
-    for shard in &source.shards {
+    for shard in shards {
         require_target_after_loss(shard, target.as_ref())?;
     }
-    let (new, derived) = derive_sharded(&source.parent, arguments, target)?;
+    let (new, derived) = derive_sharded(source, arguments, target)?;
     let notes = || derived.notes.iter().for_each(|it| note(&in_template(it)));
     if arguments.dry_run {
         notes();
@@ -53,7 +54,7 @@ pub(in crate::plugin::backup) async fn run(
         "{name} already exists or is being deleted; choose another name with --into"
     );
     if !arguments.yes {
-        Box::pin(check(cluster, source, &derived, arguments)).await?;
+        Box::pin(check(cluster, source, shards, &derived, arguments)).await?;
     }
     if let Some(existing) = &existing {
         if existing.spec.template.bootstrap != new.spec.template.bootstrap {
@@ -83,6 +84,10 @@ pub(in crate::plugin::backup) async fn run(
     say(&format!(
         "shardedpipeline/{name} is ready at service/{service}: {message}\n"
     ))
+}
+
+fn api(cluster: &Cluster) -> Api<ShardedPipeline> {
+    cluster.api()
 }
 
 /// The new cluster would take over the slot map of shards that are still being deleted, and restore nothing.
@@ -144,13 +149,15 @@ fn is_correctable(existing: &ShardedPipeline, new: &ShardedPipeline) -> bool {
 
 async fn check(
     cluster: &Cluster,
-    source: &Sharded,
+    source: &ShardedPipeline,
+    shards: &[Pipeline],
     derived: &Derived,
     arguments: &RestoreArguments,
 ) -> anyhow::Result<()> {
     let found = Box::pin(catalogue::read_shards(
         cluster,
         source,
+        shards,
         arguments.image.as_deref(),
         CHECK_START_MAX,
     ))
@@ -216,17 +223,15 @@ mod tests {
         let template = json!({"backup": {"store": {"claimName": "c"}}});
         let parent =
             json!({"metadata": {"name": "shop"}, "spec": {"shards": 2, "template": template}});
-        let source = Sharded {
-            parent: serde_json::from_value(parent).unwrap(),
-            shards: vec![shard("shop-0", json!([])), shard("shop-1", json!([lost]))],
-        };
+        let source = serde_json::from_value(parent).unwrap();
+        let shards = [shard("shop-0", json!([])), shard("shop-1", json!([lost]))];
         let refusal = async |backup: Option<&str>| {
             let cluster = Err(anyhow!("no cluster"));
             let arguments = RestoreArguments {
                 backup: backup.map(str::to_owned),
                 ..RestoreArguments::default()
             };
-            let outcome = Box::pin(run(cluster, &source, &arguments)).await;
+            let outcome = Box::pin(run(cluster, &source, &shards, &arguments)).await;
             outcome.unwrap_err().to_string()
         };
         assert!(refusal(None).await.starts_with("pipeline/shop-1 lost data"));

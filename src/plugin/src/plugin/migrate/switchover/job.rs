@@ -21,9 +21,9 @@ use crate::{
     plugin::{
         cluster::Cluster,
         edit,
+        group::Group,
         migrate::{access, inventory},
         progress::{POLL, Progress, START_MAX},
-        promote::standby::Group,
         session,
     },
     render,

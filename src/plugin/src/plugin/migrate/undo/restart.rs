@@ -16,10 +16,11 @@ use crate::{
     api::{REDIS_PORT, REDIS_TLS_PORT},
     kubernetes::decode::Decode as _,
     plugin::{
-        arguments::source::Hints,
+        choices::Hints,
         cluster::Cluster,
         edit,
         error::describe,
+        group::Group,
         migrate::{
             access, inventory,
             record::Record,
@@ -32,7 +33,6 @@ use crate::{
             workloads,
         },
         progress::{POLL, Progress, START_MAX},
-        promote::standby::Group,
         survey::{
             member::{Member, Role},
             tunnel::Connection,

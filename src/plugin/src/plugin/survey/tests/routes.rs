@@ -2,10 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use super::{
-    super::session::{Session, has_ip},
-    *,
-};
+use super::*;
+use crate::plugin::survey::session::{Session, has_ip};
 
 /// A namespace. The pod `NAME-N` belongs to the workload `NAME`.
 #[derive(Default)]

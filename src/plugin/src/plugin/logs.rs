@@ -1,18 +1,28 @@
-//! The logs of a group: which words `kubectl logs` is given. Pure.
+//! The command `logs`: replaces this process with `kubectl logs` for the pods of a group.
 
-use crate::{
-    api::label::{self, Component},
-    plugin::arguments::LogArguments,
-};
+use super::{arguments::LogArguments, cluster::Cluster, group::Group};
+use crate::api::label::{self, Component};
 
 /// How many containers are followed at once; kubectl's own limit is five, fewer than a group has.
 const STREAMS_MAX: u16 = 500;
+
+/// Returns only on failure.
+pub(super) async fn run(cluster: &Cluster, arguments: &LogArguments) -> anyhow::Result<()> {
+    // For a name that does not exist, kubectl would find no pods and report no error.
+    let group = Box::pin(Group::resolve(cluster, arguments.name.as_deref())).await?;
+    let mut words = words(&group.name(), arguments);
+    let selector = words.iter_mut().find(|it| it.starts_with("--selector="));
+    if let Some(selector) = selector.filter(|_| group.is_sharded()) {
+        *selector = selector.replace(label::PIPELINE, label::SHARDED_PIPELINE);
+    }
+    Err(cluster.kubectl.replace_this_process(&words))
+}
 
 /// The words for the logs of the Pipeline `name`.
 ///
 /// kubectl reads the container that a pod names as its main one: the data server's or the Duke's. A container that has
 /// nothing to say yet does not keep it from showing the others.
-pub(in crate::plugin) fn words(name: &str, arguments: &LogArguments) -> Vec<String> {
+fn words(name: &str, arguments: &LogArguments) -> Vec<String> {
     let LogArguments {
         name: _,
         half,

@@ -1,44 +1,29 @@
-//! `status`, `watch`, `explain` and `history` of a sharded Pipeline.
+//! The status screen of a `ShardedPipeline`: one row for each shard, and the problems. Pure.
 
-use std::{collections::BTreeMap, time::Duration};
-
-use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::ResourceExt as _;
 use serde::Serialize;
 use serde_json::json;
-use tokio::time::{sleep, timeout};
 
-use super::Sharded;
 use crate::{
     api::{
-        ConditionType, ExternalEndpoint, FollowStage, Phase, Pipeline, Slots,
+        ConditionType, ExternalEndpoint, FollowStage, Phase, Pipeline, ShardedPipeline, Slots,
         sharded::{Resharding, ShardedStandby},
     },
     plugin::{
-        arguments::Format,
         capacity::{Capacity, Pages},
-        cluster::Cluster,
-        coverage::Coverage,
-        error::describe,
-        explain::{self, Explanation},
-        history::History,
         protection::Protections,
-        say, screen,
         table::table,
-        terminal, written,
     },
 };
 
-const POLL: Duration = Duration::from_secs(1);
-const ANSWER_MAX: Duration = Duration::from_secs(5);
 /// A shard that has been through many reshardings has many ranges.
 const RANGES_SHOWN: usize = 3;
 
 /// A sharded Pipeline at one moment.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-struct Overview {
+pub(in crate::plugin) struct Overview {
     kind: &'static str,
     namespace: String,
     name: String,
@@ -53,13 +38,13 @@ struct Overview {
     standby: Option<ShardedStandby>,
     /// Those of each shard.
     #[serde(skip_serializing_if = "Option::is_none")]
-    protections: Option<Protections>,
+    pub(in crate::plugin) protections: Option<Protections>,
     shards: Vec<ShardLine>,
     /// The seed address, followed by those of the data pods.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     external: Vec<ExternalEndpoint>,
     /// Those that report a problem.
-    conditions: Vec<Condition>,
+    pub(in crate::plugin) conditions: Vec<Condition>,
 }
 
 #[derive(Debug, Serialize)]
@@ -110,7 +95,7 @@ impl ShardLine {
 }
 
 impl Overview {
-    fn of(Sharded { parent, shards }: &Sharded) -> Self {
+    pub(in crate::plugin) fn of(parent: &ShardedPipeline, shards: &[Pipeline]) -> Self {
         let mut status = parent.status.clone().unwrap_or_default();
         let is_fine = |it: &Condition| {
             it.status == "True"
@@ -140,14 +125,14 @@ impl Overview {
         }
     }
 
-    fn with_memory(mut self, shards: &[Pipeline], pages: &Pages) -> Self {
+    pub(in crate::plugin) fn with_memory(mut self, shards: &[Pipeline], pages: &Pages) -> Self {
         for (line, shard) in self.shards.iter_mut().zip(shards) {
             line.memory = Capacity::of(shard, pages);
         }
         self
     }
 
-    fn text(&self) -> String {
+    pub(in crate::plugin) fn text(&self) -> String {
         let Self {
             namespace, name, ..
         } = self;
@@ -227,117 +212,9 @@ impl Overview {
     }
 
     /// The phase of a Pipeline that has the same colour.
-    fn colour(&self) -> Option<Phase> {
+    pub(in crate::plugin) fn colour(&self) -> Option<Phase> {
         serde_json::from_value(json!(self.phase)).ok()
     }
-}
-
-pub(super) fn text(sharded: &Sharded) -> String {
-    Overview::of(sharded).text()
-}
-
-pub(super) async fn status(
-    cluster: &Cluster,
-    sharded: &Sharded,
-    output: Option<Format>,
-) -> anyhow::Result<()> {
-    let pages = Pages::read(&cluster.client, &cluster.namespace, &sharded.shards).await;
-    let overview = Overview::of(sharded).with_memory(&sharded.shards, &pages);
-    match output {
-        Some(format) => say(&written(&overview, format)?),
-        None => say(&terminal::coloured(overview.text(), overview.colour())),
-    }
-}
-
-pub(super) async fn watch(cluster: &Cluster, first: &Sharded) -> anyhow::Result<()> {
-    let (mut overview, name) = (Overview::of(first), first.name());
-    let (mut shown, mut doubt) = (String::new(), None);
-    loop {
-        let screen = match &doubt {
-            Some(doubt) => terminal::fitted(format!(
-                "This may be out of date: {doubt}\n\n{}",
-                overview.text()
-            )),
-            None => terminal::coloured(terminal::fitted(overview.text()), overview.colour()),
-        };
-        if screen != shown && terminal::is_there() {
-            say(&terminal::in_place(&screen))?;
-        } else if screen != shown {
-            say(&format!("{screen}\n"))?;
-        }
-        shown = screen;
-        sleep(POLL).await;
-        doubt = match timeout(ANSWER_MAX, Box::pin(Sharded::read(cluster, &name))).await {
-            Ok(Ok(sharded)) => {
-                overview = Overview::of(&sharded);
-                None
-            }
-            Ok(Err(error)) => Some(describe(error)),
-            Err(_) => Some("the API server is not responding".to_owned()),
-        };
-    }
-}
-
-/// The parent's problems, followed by the explanation of each shard that has one.
-pub(super) async fn explain(
-    cluster: &Cluster,
-    sharded: &Sharded,
-    output: Option<Format>,
-) -> anyhow::Result<()> {
-    let (overview, now) = (Overview::of(sharded), Timestamp::now());
-    let (mut parts, mut explanations) = (vec![overview.text()], BTreeMap::new());
-    for shard in &sharded.shards {
-        let mut own = screen::Overview::of(shard, &cluster.pods(&shard.name_any()).await?);
-        // The template's are listed once, below.
-        own.protections = None;
-        if own.phase == Some(Phase::Ready)
-            && own.conditions.is_empty()
-            && own.waiting_for.is_empty()
-        {
-            continue;
-        }
-        let events = cluster.events(shard).await.unwrap_or_default();
-        parts.push(explain::text(&own, &events, now));
-        explanations.insert(shard.name_any(), json!(Explanation::of(&own, &events, now)));
-    }
-    if parts.len() == 1 && overview.conditions.is_empty() && overview.colour() == Some(Phase::Ready)
-    {
-        parts.push(explain::NO_PROBLEMS.to_owned());
-    }
-    let protections = overview.protections.as_ref();
-    parts.extend(protections.and_then(Protections::advice));
-    let coverage = Coverage::read(cluster).await;
-    parts.push(coverage.text());
-    let Some(format) = output else {
-        return say(&parts.join("\n"));
-    };
-    let mut all = json!(overview);
-    all["explanations"] = json!(explanations);
-    all["missingProtections"] = json!(protections.map_or(&[][..], |it| &it.missing));
-    all["lostNode"] = json!(coverage);
-    say(&written(&all, format)?)
-}
-
-/// The parent's events, and each shard's history.
-pub(super) async fn history(
-    cluster: &Cluster,
-    sharded: &Sharded,
-    output: Option<Format>,
-) -> anyhow::Result<()> {
-    let (parent, now) = (sharded.parent.as_pipeline(), Timestamp::now());
-    let own = History::of(&parent, cluster.events(&parent).await);
-    let (mut parts, mut shards) = (vec![own.notes(now)], BTreeMap::new());
-    for shard in &sharded.shards {
-        let history = History::of(shard, cluster.events(shard).await);
-        parts.push(format!("{}\n{}", shard.name_any(), history.text(now)));
-        shards.insert(shard.name_any(), history);
-    }
-    let Some(format) = output else {
-        return say(&parts.join("\n"));
-    };
-    let mut all = json!(own);
-    all["shards"] = json!(shards);
-    say(&written(&all, format)?)
 }
 
 #[cfg(test)]
@@ -364,21 +241,19 @@ status:
             serde_json::from_value(json!({"metadata": metadata, "spec": spec, "status": status}))
                 .unwrap()
         };
-        let sharded = Sharded {
-            parent: serde_saphyr::from_str(parent).unwrap(),
-            shards: vec![
-                shard(
-                    0,
-                    "0-16379",
-                    json!({"phase": "Ready", "master": "pipeline-shop-s0-1"}),
-                ),
-                shard(
-                    1,
-                    "1,3,5,7",
-                    json!({"phase": "FailingOver", "phaseReason": "no master"}),
-                ),
-            ],
-        };
+        let parent = serde_saphyr::from_str(parent).unwrap();
+        let shards = [
+            shard(
+                0,
+                "0-16379",
+                json!({"phase": "Ready", "master": "pipeline-shop-s0-1"}),
+            ),
+            shard(
+                1,
+                "1,3,5,7",
+                json!({"phase": "FailingOver", "phaseReason": "no master"}),
+            ),
+        ];
         let expected = "basket/shop is Resharding
 16380 of 16384 slots have a master.
 Resharding from 1 to 2 shards: 4 of 8192 slots have moved.
@@ -390,7 +265,7 @@ shop-s1   FailingOver   none                 4       1,3,5,…
 BackedUp (StoreFull): full
 shop-s1: no master
 ";
-        assert_eq!(text(&sharded), expected);
+        assert_eq!(Overview::of(&parent, &shards).text(), expected);
     }
 
     #[test]
@@ -398,16 +273,14 @@ shop-s1: no master
         let seed = json!({"service": "a", "target": "Master", "host": "192.0.2.1", "port": 6379});
         let pod = json!({"service": "b", "target": "Pod", "pod": "p-0", "host": "192.0.2.2", "tlsPort": 6380});
         let object = |endpoint: serde_json::Value| json!({"metadata": {"name": "shop"}, "spec": {}, "status": {"external": [endpoint]}});
-        let sharded = Sharded {
-            parent: serde_json::from_value(object(seed)).unwrap(),
-            shards: vec![serde_json::from_value(object(pod)).unwrap()],
-        };
+        let parent = serde_json::from_value(object(seed)).unwrap();
+        let shards = [serde_json::from_value(object(pod)).unwrap()];
         let expected = "
 EXTERNAL   HOST        PORT   TLS PORT
 Seed       192.0.2.1   6379   -
 p-0        192.0.2.2   -      6380
 ";
-        let shown = text(&sharded);
+        let shown = Overview::of(&parent, &shards).text();
         assert!(shown.ends_with(expected), "{shown}");
     }
 
@@ -417,13 +290,11 @@ p-0        192.0.2.2   -      6380
             let nodes = json!([{"pod": format!("pipeline-{name}-0"), "revision": "1"}]);
             json!({"metadata": {"name": name}, "spec": {}, "status": {"nodes": nodes}})
         };
-        let sharded = Sharded {
-            parent: serde_json::from_value(json!({"metadata": {}, "spec": {}})).unwrap(),
-            shards: serde_json::from_value(json!([object("shop-s0"), object("shop-s1")])).unwrap(),
-        };
+        let parent = serde_json::from_value(json!({"metadata": {}, "spec": {}})).unwrap();
+        let shards = ["shop-s0", "shop-s1"].map(|it| serde_json::from_value(object(it)).unwrap());
         let page = "duke_agent_memory_used_bytes 900\nduke_agent_maxmemory_bytes 1000\n";
         let pages = Pages([("pipeline-shop-s1-0".to_owned(), page.to_owned())].into());
-        let overview = Overview::of(&sharded).with_memory(&sharded.shards, &pages);
+        let overview = Overview::of(&parent, &shards).with_memory(&shards, &pages);
         let expected = "
 SHARD     DATA                       WRITES DELAYED
 shop-s1   900 B (90% of maxmemory)   0 s
@@ -448,10 +319,7 @@ shop-s1   900 B (90% of maxmemory)   0 s
             let parent =
                 serde_json::from_value(json!({"metadata": {}, "spec": {}, "status": status}))
                     .unwrap();
-            text(&Sharded {
-                parent,
-                shards: Vec::new(),
-            })
+            Overview::of(&parent, &[]).text()
         };
         let healthy = shown("True", "AsWanted");
         assert!(
