@@ -14,41 +14,36 @@ use crate::api::{Pipeline, ShardedPipeline, ShardedPipelineSpec, share, yaml};
 pub(super) use self::{
     input::{BYTES_MAX, decode, documents},
     omission::Omission,
+    request::Request,
     running::{Needs, NewSecret, Running, default_name},
-    source::Request,
 };
 
 mod acl;
-mod chart;
 pub(super) mod command;
 mod conversion;
 mod follow;
+mod helm;
 mod input;
-mod known_chart;
 mod manifest;
 mod omission;
 mod one_pod;
-mod ot_chart;
 mod pipeline;
 mod placement;
 mod pods;
 mod protections;
 mod redis_cluster;
 mod redis_failover;
-mod redis_ha;
 mod redis_replication;
+mod request;
 mod running;
 mod server;
-mod server_version;
 mod shard_image;
 mod shards;
 mod source;
 mod tree;
 mod validate;
-mod valkey_chart;
 mod valkey_cluster;
 mod values;
-mod wrapper;
 
 /// The result of an import.
 #[derive(Debug, Default)]
@@ -166,8 +161,8 @@ pub(super) fn run(text: &str, request: Request<'_>) -> anyhow::Result<Import> {
     let (mut import, mut omitted) = (Import::default(), Omissions::default());
     let objects = redis_replication::with_sentinels(input::objects(text, &mut omitted)?);
     let (flux_sources, objects): (Vec<_>, Vec<_>) =
-        objects.into_iter().partition(wrapper::is_flux_source);
-    let mut allowance = source::SUBCHARTS_MAX;
+        objects.into_iter().partition(helm::is_flux_source);
+    let mut allowance = helm::SUBCHARTS_MAX;
     for object in objects {
         let conversions =
             source::convert(object, request, &flux_sources, &mut allowance, &mut omitted)?;

@@ -4,7 +4,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::{refusal, request, shown, sources::contains};
-use crate::plugin::import::{Request, documents, run, source::SUBCHARTS_MAX};
+use crate::plugin::import::{Request, documents, helm::SUBCHARTS_MAX, run};
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]

@@ -3,8 +3,10 @@
 //! The charts differ only in some names, such as `master` and `primary`. Absent values take the
 //! chart's defaults where those matter to clients or data.
 
-use super::{conversion::Conversion, follow, placement, pods, server, tree::join};
-use crate::api::MASTER_NAME;
+use crate::{
+    api::MASTER_NAME,
+    plugin::import::{conversion::Conversion, follow, placement, pods, server, tree::join},
+};
 
 mod access;
 pub(super) mod cluster;

@@ -3,9 +3,9 @@
 use anyhow::Context as _;
 use serde_json::{Value, json};
 
-use super::{
+use super::known_chart::Reference;
+use crate::plugin::import::{
     input,
-    known_chart::Reference,
     omission::Omissions,
     tree::{self, first_text},
 };
@@ -25,7 +25,7 @@ pub(super) struct Release {
 }
 
 /// Whether the object tells Flux where to find a chart.
-pub(super) fn is_flux_source(object: &Value) -> bool {
+pub(in crate::plugin::import) fn is_flux_source(object: &Value) -> bool {
     ["HelmChart", "HelmRepository", "OCIRepository"]
         .iter()
         .any(|kind| object["kind"] == *kind)

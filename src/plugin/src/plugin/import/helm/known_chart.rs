@@ -4,7 +4,7 @@
 use serde_json::Value;
 
 use self::guess::{Choice, REPLICATION_HINTS};
-use super::{server, tree};
+use crate::plugin::import::{server, tree};
 
 pub(super) mod guess;
 

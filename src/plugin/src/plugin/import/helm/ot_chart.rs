@@ -5,7 +5,7 @@
 
 use serde_json::Value;
 
-use super::{
+use crate::plugin::import::{
     conversion::Conversion,
     manifest,
     redis_cluster::{self, FOLLOWER, LEADER},

@@ -4,12 +4,14 @@
 use serde_json::{Map, Value, json};
 
 use self::layout::Layout;
-use super::{
-    conversion::Conversion,
-    follow, placement, pods, server,
-    tree::{self, join},
+use crate::{
+    api::label::Component,
+    plugin::import::{
+        conversion::Conversion,
+        follow, placement, pods, server,
+        tree::{self, join},
+    },
 };
-use crate::api::label::Component;
 
 mod layout;
 mod sentinel;

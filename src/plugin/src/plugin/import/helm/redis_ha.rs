@@ -3,8 +3,10 @@
 
 use serde_json::{Value, json};
 
-use super::{conversion::Conversion, follow, input, placement, pods, server, tree};
-use crate::api::{MASTER_NAME, label::Component};
+use crate::{
+    api::{MASTER_NAME, label::Component},
+    plugin::import::{conversion::Conversion, follow, input, placement, pods, server, tree},
+};
 
 /// Defaults, and settings of the chart's own objects and scripts.
 const UNNEEDED: &str = "nameOverride fullnameOverride global.compatibility podManagementPolicy updateStrategy minReadySeconds \
