@@ -17,7 +17,7 @@ use kube::{
     runtime::{WatchStreamExt as _, watcher},
 };
 
-use super::kubectl::{
+use self::kubectl::{
     Kubectl,
     cli::{Login, Place},
 };
@@ -28,18 +28,28 @@ use crate::{
     render::tls::SOCKET,
 };
 
+pub(crate) mod backup_job;
+pub(crate) mod capacity;
+pub(crate) mod coverage;
+pub(crate) mod edit;
+pub(crate) mod group;
+pub(crate) mod kubectl;
+pub(crate) mod protection;
+pub(crate) mod session;
+pub(crate) mod workload;
+
 /// The Pipelines of one namespace, and their pods.
-pub(super) struct Cluster {
-    pub(super) client: Client,
-    pub(super) pipelines: Api<Pipeline>,
-    pub(super) namespace: String,
-    pub(super) kubectl: Kubectl,
-    pub(super) pods: Api<Pod>,
+pub(crate) struct Cluster {
+    pub(crate) client: Client,
+    pub(crate) pipelines: Api<Pipeline>,
+    pub(crate) namespace: String,
+    pub(crate) kubectl: Kubectl,
+    pub(crate) pods: Api<Pod>,
 }
 
 impl Cluster {
     /// The objects of a kind in the namespace.
-    pub(super) fn api<K: Resource<DynamicType = ()>>(&self) -> Api<K> {
+    pub(crate) fn api<K: Resource<DynamicType = ()>>(&self) -> Api<K> {
         Api::namespaced(self.client.clone(), &self.namespace)
     }
 
@@ -47,7 +57,7 @@ impl Cluster {
     ///
     /// # Errors
     /// When there is no usable kubeconfig.
-    pub(super) async fn open(
+    pub(crate) async fn open(
         namespace: Option<String>,
         context: Option<String>,
     ) -> anyhow::Result<Self> {
@@ -73,7 +83,7 @@ impl Cluster {
     }
 
     /// Uses the namespace of `kubectl`.
-    pub(super) fn new(client: Client, kubectl: Kubectl) -> Self {
+    pub(crate) fn new(client: Client, kubectl: Kubectl) -> Self {
         Self {
             pipelines: Api::namespaced(client.clone(), &kubectl.namespace),
             pods: Api::namespaced(client.clone(), &kubectl.namespace),
@@ -84,14 +94,14 @@ impl Cluster {
     }
 
     /// The names of all Pipelines.
-    pub(super) async fn names(&self) -> anyhow::Result<Vec<String>> {
+    pub(crate) async fn names(&self) -> anyhow::Result<Vec<String>> {
         let found = self.pipelines.list_metadata(&ListParams::default()).await;
         let found = found.context("listing Pipelines")?;
         Ok(found.iter().map(ResourceExt::name_any).collect())
     }
 
     /// The name that was given, or that of the only Pipeline there is.
-    pub(super) async fn name(&self, given: Option<String>) -> anyhow::Result<String> {
+    pub(crate) async fn name(&self, given: Option<String>) -> anyhow::Result<String> {
         if let Some(name) = given {
             return Ok(name);
         }
@@ -109,12 +119,12 @@ impl Cluster {
     }
 
     /// A Pipeline with its effective spec. Writing that back would add the defaults to the user's spec.
-    pub(super) async fn get(&self, name: &str) -> anyhow::Result<Pipeline> {
+    pub(crate) async fn get(&self, name: &str) -> anyhow::Result<Pipeline> {
         Ok(self.stored(name).await?.effective())
     }
 
     /// A Pipeline with the spec that the user wrote.
-    pub(super) async fn stored(&self, name: &str) -> anyhow::Result<Pipeline> {
+    pub(crate) async fn stored(&self, name: &str) -> anyhow::Result<Pipeline> {
         let found = self.pipelines.get_opt(name).await;
         let found = found.with_context(|| format!("reading pipeline/{name}"))?;
         found.with_context(|| {
@@ -124,18 +134,18 @@ impl Cluster {
     }
 
     /// A `ShardedPipeline` with its effective spec.
-    pub(super) async fn parent(&self, name: &str) -> anyhow::Result<ShardedPipeline> {
+    pub(crate) async fn parent(&self, name: &str) -> anyhow::Result<ShardedPipeline> {
         Ok(self.stored_parent(name).await?.effective())
     }
 
     /// A `ShardedPipeline` with the spec that the user wrote.
-    pub(super) async fn stored_parent(&self, name: &str) -> anyhow::Result<ShardedPipeline> {
+    pub(crate) async fn stored_parent(&self, name: &str) -> anyhow::Result<ShardedPipeline> {
         let found = self.api::<ShardedPipeline>().get(name).await;
         found.with_context(|| format!("reading shardedpipeline/{name}"))
     }
 
     /// The shards of a `ShardedPipeline` in order, with their effective specs.
-    pub(super) async fn shards(&self, parent: &str) -> anyhow::Result<Vec<Pipeline>> {
+    pub(crate) async fn shards(&self, parent: &str) -> anyhow::Result<Vec<Pipeline>> {
         let own = ListParams::default().labels(&format!("{}={parent}", label::SHARDED_PIPELINE));
         let shards = self.pipelines.list(&own).await;
         let shards = shards.context("listing Pipelines")?;
@@ -145,7 +155,7 @@ impl Cluster {
     }
 
     /// The pods of a group, of both kinds.
-    pub(super) async fn pods(&self, name: &str) -> anyhow::Result<Vec<Pod>> {
+    pub(crate) async fn pods(&self, name: &str) -> anyhow::Result<Vec<Pod>> {
         let ours = ListParams::default().labels(&of_group(name));
         let pods = self.pods.list(&ours).await.context("listing pods")?;
         Ok(pods.items)
@@ -155,13 +165,13 @@ impl Cluster {
     ///
     /// # Errors
     /// When they may not be read.
-    pub(super) async fn events(&self, pipeline: &Pipeline) -> Result<Vec<Event>, kube::Error> {
+    pub(crate) async fn events(&self, pipeline: &Pipeline) -> Result<Vec<Event>, kube::Error> {
         let uid = pipeline.uid().unwrap_or_default();
         self.events_of(&format!("involvedObject.uid={uid}")).await
     }
 
     /// Why the operator did not move the master last, if that can be read.
-    pub(super) async fn last_refusal(&self, pipeline: &Pipeline) -> Option<String> {
+    pub(crate) async fn last_refusal(&self, pipeline: &Pipeline) -> Option<String> {
         let about = format!(
             "involvedObject.uid={},reason={SWITCHOVER_REFUSED}",
             pipeline.uid()?
@@ -182,7 +192,7 @@ impl Cluster {
     ///
     /// # Errors
     /// When nobody is master, or the password may not be read.
-    pub(super) async fn master(&self, pipeline: &Pipeline) -> anyhow::Result<(Place, Login)> {
+    pub(crate) async fn master(&self, pipeline: &Pipeline) -> anyhow::Result<(Place, Login)> {
         let name = pipeline.name_any();
         let master = pipeline.status.as_ref();
         let master = master.and_then(|status| status.master.as_ref());
@@ -228,7 +238,7 @@ impl Cluster {
     }
 
     /// Tells whenever a Pipeline or one of its pods may have changed, and fails if they may not be watched.
-    pub(super) fn changes(&self, name: &str) -> BoxStream<'static, anyhow::Result<()>> {
+    pub(crate) fn changes(&self, name: &str) -> BoxStream<'static, anyhow::Result<()>> {
         let by_name = watcher::Config::default().fields(&format!("metadata.name={name}"));
         let by_label = watcher::Config::default().labels(&of_group(name));
         let pipeline = self.pipelines.changes(&by_name);
@@ -256,12 +266,12 @@ fn is_denied(error: &watcher::Error) -> bool {
 }
 
 /// Selects the pods of a Pipeline.
-pub(super) fn of_group(name: &str) -> String {
+pub(crate) fn of_group(name: &str) -> String {
     format!("{}={name}", label::PIPELINE)
 }
 
 /// When an event was told last. One that is told again keeps its beginning.
-pub(super) fn told_at(event: &Event) -> Option<Timestamp> {
+pub(crate) fn told_at(event: &Event) -> Option<Timestamp> {
     let again = event.series.as_ref();
     let again = again.and_then(|all| all.last_observed_time.as_ref());
     let first = again.or(event.event_time.as_ref()).map(|at| at.0);

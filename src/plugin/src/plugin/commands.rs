@@ -4,16 +4,40 @@
 
 use std::process::ExitCode;
 
+use self::arguments::{Arguments, Command, promote::PromoteArguments};
 use super::{
-    arguments::{Arguments, Command, promote::PromoteArguments},
-    backup, client,
-    cluster::Cluster,
-    completion, data_loss, drill, explain, fleet,
-    group::Group,
-    history, import, lifecycle, logs, memory, migrate,
+    cluster::{Cluster, group::Group},
     output::say,
-    promote, report, status, switchover, top, undo, watch, writes,
 };
+
+pub(super) mod arguments;
+mod backup;
+mod client;
+mod completion;
+mod data_loss;
+mod drill;
+mod explain;
+mod fleet;
+mod groups;
+mod history;
+mod import;
+mod inspection;
+mod lifecycle;
+mod logs;
+mod memory;
+pub(super) mod migrate;
+mod order;
+mod promote;
+mod remedy;
+mod repair;
+mod report;
+mod screen;
+mod status;
+mod switchover;
+mod top;
+mod undo;
+mod watch;
+mod writes;
 
 pub(super) async fn dispatch(arguments: Arguments) -> anyhow::Result<ExitCode> {
     let Arguments {
@@ -55,7 +79,7 @@ pub(super) async fn dispatch(arguments: Arguments) -> anyhow::Result<ExitCode> {
         }
         Command::Promote(it) => Box::pin(promote(&open().await?, &it)).await,
         Command::Backup(it) => Box::pin(backup::run(it, namespace.clone(), context.clone())).await,
-        Command::Import(it) => return Box::pin(import::command::run(open(), &it)).await,
+        Command::Import(it) => return Box::pin(import::run(open(), &it)).await,
         Command::Migrate(it) => Box::pin(migrate::run(&open().await?, &it)).await,
         Command::Completion => say(completion::PROGRAM),
         Command::Complete { words } => say(&completion::answer(words).await),

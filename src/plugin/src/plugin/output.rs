@@ -11,6 +11,14 @@ use serde::Serialize;
 
 use crate::api::yaml;
 
+pub(crate) mod chart;
+pub(crate) mod error;
+pub(crate) mod progress;
+pub(crate) mod prompt;
+pub(crate) mod table;
+pub(crate) mod terminal;
+pub(crate) mod time;
+
 /// A machine-readable output format.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, ValueEnum)]
 pub(crate) enum Format {
@@ -21,7 +29,7 @@ pub(crate) enum Format {
 }
 
 /// Serialises a result.
-pub(super) fn written(value: &impl Serialize, format: Format) -> anyhow::Result<String> {
+pub(crate) fn written(value: &impl Serialize, format: Format) -> anyhow::Result<String> {
     match format {
         Format::Json => serde_json::to_string_pretty(value)
             .map(|text| text + "\n")
@@ -31,7 +39,7 @@ pub(super) fn written(value: &impl Serialize, format: Format) -> anyhow::Result<
 }
 
 /// Prints to standard output, and flushes it.
-pub(super) fn say(text: &str) -> anyhow::Result<()> {
+pub(crate) fn say(text: &str) -> anyhow::Result<()> {
     let mut out = io::stdout().lock();
     out.write_all(text.as_bytes())
         .and_then(|()| out.flush())
