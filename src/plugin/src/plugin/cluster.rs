@@ -1,4 +1,7 @@
-//! What is read of the cluster: the Pipelines of one namespace, their pods, and the events about them.
+//! The second layer: access to the Kubernetes cluster.
+//!
+//! [`Cluster`] holds the client, and reads the Pipelines, pods and events of one namespace. The modules below it resolve names,
+//! write to groups, run kubectl and start temporary pods. Every request uses the caller's own Kubernetes credentials.
 
 use std::net::IpAddr;
 
@@ -38,7 +41,7 @@ pub(crate) mod protection;
 pub(crate) mod session;
 pub(crate) mod workload;
 
-/// The Pipelines of one namespace, and their pods.
+/// The connection to one namespace.
 pub(crate) struct Cluster {
     pub(crate) client: Client,
     pub(crate) pipelines: Api<Pipeline>,
@@ -100,7 +103,7 @@ impl Cluster {
         Ok(found.iter().map(ResourceExt::name_any).collect())
     }
 
-    /// The name that was given, or that of the only Pipeline there is.
+    /// The given name, or else that of the namespace's only Pipeline.
     pub(crate) async fn name(&self, given: Option<String>) -> anyhow::Result<String> {
         if let Some(name) = given {
             return Ok(name);
@@ -154,7 +157,7 @@ impl Cluster {
         Ok(shards)
     }
 
-    /// The pods of a group, of both kinds.
+    /// The data pods, Dukes and other pods of a Pipeline.
     pub(crate) async fn pods(&self, name: &str) -> anyhow::Result<Vec<Pod>> {
         let ours = ListParams::default().labels(&of_group(name));
         let pods = self.pods.list(&ours).await.context("listing pods")?;
@@ -164,13 +167,13 @@ impl Cluster {
     /// The events about a Pipeline, the newest first.
     ///
     /// # Errors
-    /// When they may not be read.
+    /// When they cannot be listed, for example without the permission.
     pub(crate) async fn events(&self, pipeline: &Pipeline) -> Result<Vec<Event>, kube::Error> {
         let uid = pipeline.uid().unwrap_or_default();
         self.events_of(&format!("involvedObject.uid={uid}")).await
     }
 
-    /// Why the operator did not move the master last, if that can be read.
+    /// The message of the operator's last refusal of a switchover, if its event can be read.
     pub(crate) async fn last_refusal(&self, pipeline: &Pipeline) -> Option<String> {
         let about = format!(
             "involvedObject.uid={},reason={SWITCHOVER_REFUSED}",
@@ -188,10 +191,10 @@ impl Cluster {
         Ok(found)
     }
 
-    /// Where the master is, and how applications log in there.
+    /// The master's pod, and the credentials with which applications log in.
     ///
     /// # Errors
-    /// When nobody is master, or the password may not be read.
+    /// When the group has no master, or the password cannot be read.
     pub(crate) async fn master(&self, pipeline: &Pipeline) -> anyhow::Result<(Place, Login)> {
         let name = pipeline.name_any();
         let master = pipeline.status.as_ref();
@@ -237,14 +240,14 @@ impl Cluster {
         }
     }
 
-    /// Tells whenever a Pipeline or one of its pods may have changed, and fails if they may not be watched.
+    /// Yields whenever a Pipeline or one of its pods may have changed. Yields an error if the user may not watch them.
     pub(crate) fn changes(&self, name: &str) -> BoxStream<'static, anyhow::Result<()>> {
         let by_name = watcher::Config::default().fields(&format!("metadata.name={name}"));
         let by_label = watcher::Config::default().labels(&of_group(name));
         let pipeline = self.pipelines.changes(&by_name);
         let pods = self.pods.changes(&by_label);
         let changes = stream::select(pipeline.default_backoff(), pods.default_backoff());
-        // What has changed at once is told once. A watch that was lost begins anew.
+        // Simultaneous changes yield once. A lost watch restarts by itself.
         let changes = changes.ready_chunks(64).map(|changes| {
             let mut lost = changes.into_iter().filter_map(Result::err);
             lost.find(is_denied).map_or(Ok(()), |error| {
@@ -270,7 +273,7 @@ pub(crate) fn of_group(name: &str) -> String {
     format!("{}={name}", label::PIPELINE)
 }
 
-/// When an event was told last. One that is told again keeps its beginning.
+/// When an event last occurred. A repeated event keeps its first time in `event_time`.
 pub(crate) fn told_at(event: &Event) -> Option<Timestamp> {
     let again = event.series.as_ref();
     let again = again.and_then(|all| all.last_observed_time.as_ref());
@@ -279,8 +282,8 @@ pub(crate) fn told_at(event: &Event) -> Option<Timestamp> {
     first.max(old)
 }
 
-/// Whether the proxy that the environment names is not meant for this cluster, as kubectl reads `NO_PROXY`. One that the
-/// kubeconfig names is.
+/// Whether to bypass the environment's proxy, as kubectl does for loopback and `NO_PROXY`. Another proxy that the kubeconfig names
+/// is never bypassed.
 fn ignores_proxy(config: &Config) -> bool {
     let named = ["HTTPS_PROXY", "https_proxy"].map(|name| std::env::var(name).ok());
     let mut named = named.into_iter().flatten();

@@ -43,7 +43,7 @@ pub(crate) async fn back_up(
     Box::pin(back_up_and_release(cluster, pipeline, no_wait, &[])).await
 }
 
-/// The same, and lets the held backups with the IDs in `release` expire.
+/// Like [`back_up`], and lets the held backups with the IDs in `release` expire.
 pub(crate) async fn back_up_and_release(
     cluster: &Cluster,
     pipeline: &Pipeline,

@@ -1,4 +1,4 @@
-//! How full a group is, and how long its writes were delayed. The agents' metrics have these figures, and the status does not.
+//! Reads from the agents' metrics how full a group is, and how long its writes were delayed. The status lacks these figures.
 
 use std::{collections::BTreeMap, str::FromStr, time::Duration};
 

@@ -1,4 +1,4 @@
-//! What kubectl does itself: the plugin gives it the right words, and the terminal.
+//! Runs kubectl for `exec`, `logs` and `port-forward`, with the plugin's context and namespace.
 
 use std::{
     io,
@@ -10,7 +10,7 @@ use tokio::io::AsyncWriteExt as _;
 
 pub(crate) mod cli;
 
-/// kubectl, as it was called: it finds the same cluster by the same environment.
+/// The options for kubectl. It inherits the environment, and so finds the same cluster as the plugin.
 #[derive(Clone, Debug)]
 pub(crate) struct Kubectl {
     /// The context of the kubeconfig, if one was named.
@@ -30,7 +30,7 @@ impl Kubectl {
         command
     }
 
-    /// Becomes kubectl; returns only if that fails.
+    /// Replaces this process with kubectl. Returns only if that fails.
     pub(crate) fn replace_this_process(&self, words: &[String]) -> anyhow::Error {
         use std::os::unix::process::CommandExt as _;
         not_started(self.command(words).exec())
@@ -47,15 +47,15 @@ impl Kubectl {
         command.spawn().map_err(not_started)
     }
 
-    /// Runs kubectl with something on its standard input.
+    /// Runs kubectl with `input` on its standard input.
     ///
     /// # Errors
-    /// What kubectl said, if it failed.
+    /// With kubectl's error output, if it fails.
     pub(crate) async fn feed(&self, words: &[String], input: &[u8]) -> anyhow::Result<()> {
         let mut running = self.spawn(words)?;
         if let Some(mut stdin) = running.stdin.take() {
             let written = stdin.write_all(input).await;
-            // Whoever ends before it has read everything says why.
+            // If kubectl ends before it has read everything, its error output has the cause.
             if let Err(error) = written
                 && error.kind() != io::ErrorKind::BrokenPipe
             {

@@ -1,4 +1,4 @@
-//! The protections of a group: password, volume, AOF, memory limit and fencing. Pure.
+//! Reports which protections a group has or lacks: password, volume, AOF, memory limit and fencing. Pure.
 
 use kube::ResourceExt as _;
 use serde::Serialize;

@@ -6,7 +6,7 @@ pub(crate) const WIDTH: usize = 80;
 const BAR: usize = 10;
 const GAP: &str = "  ";
 
-/// Columns under headings; nothing if there are no rows.
+/// Formats columns under headings. Returns nothing if there are no rows.
 ///
 /// A heading that starts with `>` aligns its column to the right. A column of empty cells is left out. Wide columns lose the
 /// middle of their cells until the table fits, the first one soonest.
@@ -56,7 +56,7 @@ fn shortened(text: &str, width: usize) -> String {
         .collect()
 }
 
-/// A name that a client chose, as printable ASCII on which no terminal acts.
+/// Escapes a name that a client chose to printable ASCII, so that it cannot send control sequences to the terminal.
 pub(crate) fn escaped(name: impl AsRef<[u8]>) -> String {
     match name.as_ref() {
         [] => "\"\"".to_owned(),

@@ -1,11 +1,11 @@
-//! What a long command prints to standard error while it waits.
+//! Progress reports on standard error, so that a command that waits is never silent for long.
 
 use std::{
     io::{self, Write as _},
     time::{Duration, Instant},
 };
 
-/// The pause between two looks at running work.
+/// The interval at which commands poll running work.
 pub(crate) const POLL: Duration = Duration::from_millis(500);
 /// How long a pod may take to start before a command stops waiting.
 pub(crate) const START_MAX: Duration = Duration::from_mins(5);

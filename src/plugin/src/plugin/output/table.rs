@@ -1,11 +1,11 @@
-//! Columns, ages and sizes as kubectl prints them. Pure.
+//! Formats columns, ages and sizes as kubectl prints them. Pure.
 
 use jiff::Timestamp;
 
-/// What stands between two columns.
+/// The space between two columns.
 const GAP: &str = "   ";
 
-/// Columns as wide as what is in them; each row ends with a line break.
+/// Pads each column to its widest cell. Each row ends with a line break.
 pub(crate) fn columns<const N: usize>(rows: &[[String; N]]) -> String {
     let width = |column: usize| {
         let cells = rows.iter().filter_map(|row| row.get(column));
@@ -22,7 +22,7 @@ pub(crate) fn columns<const N: usize>(rows: &[[String; N]]) -> String {
     lines.collect()
 }
 
-/// Columns under headings; nothing if there are no rows.
+/// Formats columns under headings. `None` if there are no rows.
 pub(crate) fn table<const N: usize>(
     headings: [&str; N],
     rows: impl Iterator<Item = [String; N]>,
@@ -34,7 +34,7 @@ pub(crate) fn table<const N: usize>(
     (rows.len() > 1).then(|| columns(&rows))
 }
 
-/// How long ago something was, by its largest unit, as in the column AGE.
+/// The time since `then` in its largest unit, as in kubectl's column AGE.
 pub(crate) fn age(then: Timestamp, now: Timestamp) -> String {
     let seconds = now.as_second().saturating_sub(then.as_second()).max(0);
     let units = [(86_400, 'd', 2), (3_600, 'h', 3), (60, 'm', 2)];

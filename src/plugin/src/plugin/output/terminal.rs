@@ -1,4 +1,4 @@
-//! What is done only where a person looks at a terminal: colours, and a screen that is drawn over the last one.
+//! Terminal features: colours, the window's size, and redrawing a screen in place. Output to a file or a pipe stays plain text.
 
 use std::{
     env,
@@ -9,12 +9,12 @@ use rustix::termios::tcgetwinsize;
 
 use crate::api::Phase;
 
-/// Whether the standard output is a terminal that understands more than text.
+/// Whether standard output is a terminal that supports escape sequences.
 pub(crate) fn is_there() -> bool {
     io::stdout().is_terminal() && env::var_os("TERM").is_none_or(|kind| kind != "dumb")
 }
 
-/// A screen with its first line in the colour of its phase, on a terminal and unless `NO_COLOR` says otherwise.
+/// Colours the first line by the phase, if the output is a terminal and `NO_COLOR` is unset or empty.
 pub(crate) fn coloured(screen: String, phase: Option<Phase>) -> String {
     if is_there() && env::var_os("NO_COLOR").is_none_or(|word| word.is_empty()) {
         with_headline_coloured(&screen, phase)
@@ -51,12 +51,12 @@ pub(crate) fn size() -> Option<(usize, usize)> {
     (size.ws_col > 0).then(|| (size.ws_col.into(), size.ws_row.into()))
 }
 
-/// As much of a screen as the terminal has room for: what is drawn in place must not scroll.
+/// Cuts a screen to the terminal's height, because a screen that is redrawn in place must not scroll.
 pub(crate) fn fitted(screen: String) -> String {
     fitted_to(screen, "status")
 }
 
-/// The same for a screen that `command` prints whole.
+/// Like [`fitted`], and names `command` as the way to see the whole screen.
 pub(crate) fn fitted_to(screen: String, command: &str) -> String {
     match size() {
         Some((columns, rows)) => clipped(screen, command, columns, rows),
@@ -67,7 +67,7 @@ pub(crate) fn fitted_to(screen: String, command: &str) -> String {
 fn clipped(screen: String, command: &str, columns: usize, rows: usize) -> String {
     let more = format!("… `{command}` shows the rest\n");
     let height = |line: &str| line.chars().count().div_ceil(columns).max(1);
-    // The cursor has the last row.
+    // The last row is left for the cursor.
     if screen.lines().map(height).sum::<usize>() < rows {
         return screen;
     }
@@ -80,7 +80,7 @@ fn clipped(screen: String, command: &str, columns: usize, rows: usize) -> String
     lines.chain([more.as_str()]).collect()
 }
 
-/// What draws a screen over the last one. Only what is left of that is erased, so that nothing flickers.
+/// Adds the escape sequences that draw a screen over the last one. They erase only the remains of that one, to avoid flicker.
 pub(crate) fn in_place(screen: &str) -> String {
     format!("\x1b[H{}\x1b[J", screen.replace('\n', "\x1b[K\n"))
 }

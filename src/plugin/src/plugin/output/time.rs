@@ -1,4 +1,4 @@
-//! Reads times as people type them, or copy them from logs. Pure.
+//! Parses times as users type them or copy them from logs. Pure.
 
 use anyhow::Context as _;
 use jiff::{

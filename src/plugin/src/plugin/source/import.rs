@@ -1,8 +1,8 @@
-//! Converts other Redis deployments to Pipelines and `ShardedPipeline`s. Pure, except for `command`.
+//! Converts other Redis deployments to Pipelines and `ShardedPipeline`s. Pure.
 //!
 //! Every source is described by a `Conversion`. `running` fills one from the survey of a Service. For a file, `input` parses the
-//! text and `source` identifies what it describes, and one module per source then moves its settings over. `validate` checks the
-//! result against the operator's rules and the CRD's limits.
+//! text and `source` identifies each object. `helm`, or the module for that operator's resource, then moves its settings over.
+//! `validate` checks the result against the operator's rules and the CRD's limits.
 
 use anyhow::{Context as _, bail};
 use kube::ResourceExt as _;

@@ -1,9 +1,8 @@
-//! A client at the master, logged in: which words `kubectl exec` is given. Pure.
+//! Builds the `kubectl exec` arguments that start a logged-in client in the master's pod. Pure.
 //!
-//! A password must not stand in anybody's list of processes, here or in the pod. So it is laid into the memory of the
-//! master's pod first, by the standard input of a shell, as a file that only the server's user may read. The client's own
-//! shell takes it from there into the client's environment, and removes it before the client starts. One that was left
-//! because somebody pulled the plug in between goes with the next.
+//! The password must not appear in a process list, locally or in the pod. A first `exec` therefore writes it from standard input
+//! to a file in the pod's `/dev/shm` that only the server's user can read. A second one moves it into the client's environment,
+//! and deletes the file before the client starts. If a command is interrupted between the two, a later one deletes its file.
 
 use anyhow::{Context as _, bail};
 use k8s_openapi::{
@@ -16,15 +15,15 @@ use crate::{
     render::tls,
 };
 
-/// Takes a password from the standard input into a new file.
+/// Deletes password files that are older than a minute, and writes standard input to a new one.
 const DEPOSIT: &str = "umask 077; find /dev/shm -name 'pipeline-cli.*' -mmin +1 -delete 2>/dev/null; \
                        set -C; cat >\"$1\"";
 
-/// Starts a program with the password of the file that is named first.
+/// Starts a program with the password from the file in the first argument.
 const WITH_PASSWORD: &str = "file=$1; shift; REDISCLI_AUTH=$(cat \"$file\"); rm -f \"$file\"; \
                              export REDISCLI_AUTH; exec \"$@\"";
 
-/// How clients log in: what the Secret for applications says.
+/// How clients log in, according to the binding Secret.
 #[derive(Clone, Default, Eq, PartialEq)]
 pub(crate) struct Login {
     user: Option<String>,
@@ -59,13 +58,13 @@ impl Login {
         })
     }
 
-    /// What has to be laid into the pod first.
+    /// The password to write into the pod before the client starts.
     pub(crate) fn password(&self) -> Option<&[u8]> {
         self.password.as_deref()
     }
 }
 
-/// A file in a pod's memory that does not exist yet.
+/// A new random path in the pod's `/dev/shm`.
 pub(crate) fn new_file() -> String {
     format!("/dev/shm/pipeline-cli.{:016x}", rand::random::<u64>())
 }
@@ -102,21 +101,21 @@ impl Place {
         words.map(str::to_owned).collect()
     }
 
-    /// The words that take a password from the standard input into a file of the pod.
+    /// The arguments that write standard input to a file in the pod.
     pub(crate) fn deposit(&self, file: &str) -> Vec<String> {
         let mut words = self.exec(Some("--stdin"));
         words.extend(["sh", "-c", DEPOSIT, "sh", file].map(str::to_owned));
         words
     }
 
-    /// The words that kill a process in the server's container.
+    /// The arguments that kill a process in the server's container.
     pub(crate) fn kill(&self, process_id: u64) -> Vec<String> {
         let mut words = self.exec(None);
         words.extend(["sh", "-c", &format!("kill -KILL {process_id}")].map(str::to_owned));
         words
     }
 
-    /// The words that start the client, with what the user has added. `file` holds the password, if there is one.
+    /// The arguments that start the client, followed by the user's own. `file` holds the password, if there is one.
     pub(crate) fn open(
         &self,
         login: &Login,
@@ -124,7 +123,7 @@ impl Place {
         is_terminal: bool,
         added: &[String],
     ) -> Vec<String> {
-        // One command reads nothing: it must not take the rest of a script for its input.
+        // A single command gets no standard input, or it would consume the rest of the calling script.
         let reads = added.first().is_none_or(|word| word.starts_with('-'));
         let mut words = self.exec(match (is_terminal, reads) {
             (true, _) => Some("-it"),
@@ -151,7 +150,7 @@ impl Place {
                 words.extend([option.to_owned(), format!("{}/{file}", tls::FOLDER)]);
             }
         } else if login.is_encrypted {
-            // The way within the pod, which needs no certificate and outlives one.
+            // The Unix socket needs no certificate, so it also works after that has expired.
             words.extend(["-s", tls::SOCKET].map(str::to_owned));
         }
         if let (Some(user), Some(_)) = (&login.user, file) {

@@ -18,7 +18,7 @@ use crate::{
     plugin::cluster::workload::Workload,
 };
 
-/// The directives by which a server has its clients told another address than its pod's.
+/// The directives with which a server announces another address than its pod's to clients.
 const ANNOUNCED: [&str; 3] = [
     "cluster-announce-hostname",
     "cluster-announce-ip",

@@ -1,4 +1,5 @@
-//! What only the source's master is asked: its users, its modules, and which commands it lacks. Also the ways to it by a proxy.
+//! Reads what the survey needs only from the source's master: its users, its modules and the commands that it lacks. Also lists
+//! the ports of the proxies that lead to the servers.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,7 +18,7 @@ use crate::api::rights;
 pub(crate) struct Details {
     /// The lines of `ACL LIST`. Empty if the server refuses that.
     pub(crate) users: Vec<String>,
-    /// The same for a Sentinel.
+    /// The lines of a Sentinel's `ACL LIST`.
     pub(crate) sentinel_users: Vec<String>,
     pub(crate) modules: Vec<Module>,
     /// The commands that are renamed or disabled, in lower case, except those that a Pipeline denies anyway.

@@ -1,4 +1,4 @@
-//! The connections that a server lists. Pure.
+//! Parses a server's `CLIENT LIST`. Pure.
 
 use std::net::{IpAddr, SocketAddr};
 

@@ -1,10 +1,10 @@
-//! What the charts write into `redis.conf`. All data pods of a Pipeline have the same. Pure.
+//! Converts the directives that the charts write into `redis.conf` to one set for all data pods. Pure.
 
 use serde_json::Value;
 
 use crate::plugin::source::import::{conversion::Conversion, omission::Omissions, server, tree};
 
-/// What the charts write unless the values say otherwise.
+/// The charts' default for the common configuration.
 const COMMON: &str = "appendonly yes\nsave \"\"";
 
 /// Converts the configuration files and server flags.
@@ -35,8 +35,8 @@ pub(super) fn convert(job: &mut Conversion, master: &str, has_sentinels: bool) {
     job.set("pipeline.customConfig", lines);
 }
 
-/// The lines for all servers, the later ones counting. Of what the master and the replicas had differently the replicas' word
-/// counts, but data that was written to disks goes on to be.
+/// Merges the lines for all servers, of which later ones take precedence. Where the master and the replicas differ, the replicas'
+/// value is used, unless the master's enables persistence.
 fn merge(
     common: Option<String>,
     of_master: Option<String>,
@@ -68,7 +68,7 @@ fn merge(
     all.chain(of_replicas).collect()
 }
 
-/// Without comments.
+/// The lines that are neither empty nor comments.
 fn lines(text: &str) -> Vec<String> {
     let lines = text.lines().map(str::trim);
     let lines = lines.filter(|line| !line.is_empty() && !line.starts_with('#'));
@@ -80,7 +80,7 @@ fn name(line: &str) -> String {
     word.unwrap_or_default().to_lowercase()
 }
 
-/// Whether a line has data written to disks.
+/// Whether a line enables the AOF or snapshots.
 fn persists(line: &str) -> bool {
     let value = line.split_whitespace().nth(1).unwrap_or_default();
     match name(line).as_str() {
