@@ -1,4 +1,4 @@
-//! What people type behind `kubectl pipeline`.
+//! The command line of `kubectl pipeline`. The doc comments of its commands and options are the help.
 
 use std::path::PathBuf;
 

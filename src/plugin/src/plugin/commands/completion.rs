@@ -1,8 +1,8 @@
-//! Completes what somebody types behind `kubectl pipeline`.
+//! Shell completion for `kubectl pipeline`.
 //!
-//! kubectl asks the program `kubectl_complete-pipeline`, with the words so far; the last one is to be completed and may
-//! be empty. It wants a line for each way to go on, with an explanation behind a tab, and in the last line a number that
-//! tells the shell what else to do.
+//! kubectl runs the program `kubectl_complete-pipeline` with the words typed so far. The last word is the one to complete, and may
+//! be empty. The reply has one line for each candidate, with its description after a tab. Its last line is a numeric directive for
+//! the shell.
 
 use std::{ffi::OsString, time::Duration};
 
@@ -18,14 +18,14 @@ use crate::{api::ShardedPipeline, plugin::cluster::Cluster};
 
 /// The program that kubectl looks for.
 pub(super) const PROGRAM: &str = "#!/bin/sh\nexec kubectl-pipeline complete -- \"$@\"\n";
-/// In cobra's words: there is nothing but what was printed, file names least of all.
+/// Cobra's directive to offer only the printed candidates, and no file names.
 const NO_FILES: &str = ":4\n";
-/// In cobra's words: complete as the shell does, with names of files.
+/// Cobra's directive to use the shell's default completion, which offers file names.
 const DEFAULT: &str = ":0\n";
-/// Who types waits for it.
+/// The timeout for listing names. It is short, because the user is waiting at the prompt.
 const PATIENCE: Duration = Duration::from_secs(2);
 
-/// The answer to kubectl. Names of Pipelines are among it if the cluster tells them soon.
+/// The reply to kubectl. It includes the names of groups if the API server lists them in time.
 pub(super) async fn answer(words: Vec<String>) -> String {
     let is_option = words.last().is_some_and(|word| word.starts_with('-'));
     let names = if is_option {
@@ -37,7 +37,7 @@ pub(super) async fn answer(words: Vec<String>) -> String {
     offer(words, &names)
 }
 
-/// The Pipelines of the namespace that the words so far name.
+/// The names of the groups in the namespace and context that the typed words select.
 async fn names(words: &[String]) -> anyhow::Result<Vec<String>> {
     let value = |names: &[&str]| {
         let mut places = words.iter().enumerate();
@@ -85,7 +85,7 @@ fn offer(words: Vec<String>, pipelines: &[String]) -> String {
                 .map(CompletionCandidate::new);
             fits.collect::<Vec<_>>()
         });
-        // One by one, so that they keep their places.
+        // Changes each argument in place, so that the positional ones keep their order.
         command = command.mut_subcommand(verb, |verb| {
             verb.mut_args(|known| {
                 if known.get_id() == "name" {

@@ -32,7 +32,7 @@ pub(super) async fn run(cluster: &Cluster, name: &str, pod: &str, yes: bool) -> 
     ))
 }
 
-/// Asks the person at the terminal.
+/// Asks for confirmation, and fails without a terminal.
 fn confirm(question: &str, name: &str) -> anyhow::Result<bool> {
     if !io::stdin().is_terminal() {
         bail!("{question}\nStandard input is not a terminal. Pass --yes to confirm.");
@@ -40,7 +40,7 @@ fn confirm(question: &str, name: &str) -> anyhow::Result<bool> {
     is_confirmed(question, name, ask)
 }
 
-/// Asks twice: for the name of what is kept, and for a word that nobody types by mistake.
+/// Asks twice: for the name of the pod whose data is kept, and for a phrase that is not typed by accident.
 fn is_confirmed(
     question: &str,
     name: &str,

@@ -27,19 +27,19 @@ use crate::{
     },
 };
 
-/// How many of the last steps are told.
+/// How many of the operator's last steps are shown.
 const STEPS_MAX: usize = 10;
 /// The explanation of a healthy group.
 const NO_PROBLEMS: &str = "No problems or pending steps.\n\
     If it is slow or filling up, run `kubectl pipeline top` or `memory`.\n";
 
-/// The explanation, for programs.
+/// The explanation as JSON or YAML.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct Explanation<'a> {
-    /// Whether it speaks of the present spec.
+    /// Whether the status describes the current spec.
     is_current: bool,
-    /// Those that are not as wanted.
+    /// The conditions that report a problem.
     conditions: Vec<Complaint<'a>>,
     /// What each data pod holds, while the group has no master.
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
@@ -55,7 +55,7 @@ pub(super) struct Explanation<'a> {
 struct Complaint<'a> {
     #[serde(flatten)]
     condition: &'a Condition,
-    /// Nothing if its message says what to do.
+    /// `None` if the condition's message includes the remedy.
     remedy: Option<String>,
 }
 
@@ -67,7 +67,7 @@ struct TakenStep<'a> {
 }
 
 impl<'a> Explanation<'a> {
-    /// Of a group, with the events about its Pipeline, the newest first.
+    /// `events` are those of the Pipeline, newest first.
     pub(super) fn of(overview: &'a Overview, events: &'a [Event], now: Timestamp) -> Self {
         let complaint = |condition: &'a Condition| Complaint {
             condition,
@@ -84,7 +84,7 @@ impl<'a> Explanation<'a> {
     }
 }
 
-/// The whole explanation, with the events about the Pipeline, the newest first; it ends with a line break.
+/// The explanation as text, with a final line break. `events` are those of the Pipeline, newest first.
 pub(super) fn text(overview: &Overview, events: &[Event], now: Timestamp) -> String {
     let mut parts = vec![overview.headline()];
     if !overview.is_current {
@@ -117,7 +117,7 @@ fn list(title: &str, lines: &[String]) -> Option<String> {
     (!lines.is_empty()).then(|| format!("{title}\n  {}\n", lines.join("\n  ")))
 }
 
-/// The last steps that events tell of.
+/// The operator's last steps, as its events record them.
 fn steps_taken(events: &[Event]) -> impl Iterator<Item = TakenStep<'_>> {
     let steps = events.iter().filter_map(|event| {
         Some(TakenStep {
@@ -129,7 +129,7 @@ fn steps_taken(events: &[Event]) -> impl Iterator<Item = TakenStep<'_>> {
     steps.take(STEPS_MAX)
 }
 
-/// One that is not as wanted.
+/// Describes a condition that reports a problem.
 fn condition(known: &Condition, overview: &Overview, now: Timestamp) -> String {
     let Condition {
         type_,
@@ -144,7 +144,7 @@ fn condition(known: &Condition, overview: &Overview, now: Timestamp) -> String {
     format!("{type_}: {status}{since} ({reason})\n  {message}\n{remedy}")
 }
 
-/// What a pod waits for; nothing for one that is ready.
+/// What a pod waits for. `None` if it is ready.
 fn pod(line: &PodLine, now: Timestamp) -> Option<String> {
     let facts = &line.facts;
     if facts.terminating {

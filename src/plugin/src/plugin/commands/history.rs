@@ -22,19 +22,19 @@ use crate::{
     },
 };
 
-/// The past of one Pipeline, the newest first.
+/// The master changes and events of one Pipeline, newest first.
 #[derive(Clone, Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct History {
     failovers: Vec<Failover>,
-    /// Nothing if they may not be read.
+    /// `None` if they could not be read.
     events: Option<Vec<Note>>,
-    /// Why there are no events.
+    /// Why the events could not be read.
     #[serde(skip_serializing_if = "Option::is_none")]
     unread: Option<String>,
 }
 
-/// An event, reduced to what it says.
+/// The fields of an event that are shown.
 #[derive(Clone, Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 struct Note {
@@ -46,7 +46,7 @@ struct Note {
 }
 
 impl History {
-    /// The past that a Pipeline's status and its events tell of.
+    /// Combines a Pipeline's status with its events.
     pub(super) fn of(pipeline: &Pipeline, events: Result<Vec<Event>, kube::Error>) -> Self {
         let status = pipeline.status.as_ref();
         let (events, unread) = match events {
@@ -60,7 +60,7 @@ impl History {
         }
     }
 
-    /// Two tables; they end with a line break.
+    /// The tables of master changes and events, with a final line break.
     pub(super) fn text(&self, now: Timestamp) -> String {
         format!("{}\n{}", self.changes(now), self.notes(now))
     }
@@ -139,13 +139,13 @@ impl Note {
             time,
             type_: event.type_.unwrap_or_default(),
             reason: event.reason.unwrap_or_default(),
-            // A line each.
+            // Each event takes one line.
             message: message.split_whitespace().collect::<Vec<_>>().join(" "),
         }
     }
 }
 
-/// To the second, in UTC: as it stands in logs.
+/// Formats a time in UTC and to the second, for comparison with logs.
 fn at(time: &Time) -> String {
     time.0.strftime("%Y-%m-%dT%H:%M:%SZ").to_string()
 }

@@ -1,4 +1,4 @@
-//! What `memory` and `top` share: the groups that a name stands for, and a temporary pod for each.
+//! What `memory` and `top` share: the Pipelines to inspect, and a temporary pod for each.
 
 use anyhow::{Context as _, bail, ensure};
 use kube::ResourceExt as _;

@@ -6,7 +6,7 @@ use crate::{
     plugin::cluster::{Cluster, group::Group},
 };
 
-/// How many containers are followed at once; kubectl's own limit is five, fewer than a group has.
+/// How many containers can be followed at once. kubectl's default of five is fewer than a group has.
 const STREAMS_MAX: u16 = 500;
 
 /// Returns only on failure.
@@ -21,10 +21,10 @@ pub(super) async fn run(cluster: &Cluster, arguments: &LogArguments) -> anyhow::
     Err(cluster.kubectl.replace_this_process(&words))
 }
 
-/// The words for the logs of the Pipeline `name`.
+/// The arguments of kubectl for the logs of the Pipeline `name`.
 ///
-/// kubectl reads the container that a pod names as its main one: the data server's or the Duke's. A container that has
-/// nothing to say yet does not keep it from showing the others.
+/// kubectl reads each pod's default container, which is the server or the Duke. A container that has not started does not keep it
+/// from showing the others.
 fn words(name: &str, arguments: &LogArguments) -> Vec<String> {
     let LogArguments {
         name: _,
@@ -35,7 +35,7 @@ fn words(name: &str, arguments: &LogArguments) -> Vec<String> {
         since,
         words,
     } = arguments;
-    // Without a number kubectl shows ten lines of each pod, however far back it is to go.
+    // With a selector, kubectl defaults to ten lines of each pod, even with `--since`.
     let tail = tail.or(since.is_some().then_some(-1));
     let selector = match (half.data, half.dukes) {
         (true, _) => label::query(&label::selector(name, Component::Data)),

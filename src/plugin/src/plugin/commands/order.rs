@@ -1,4 +1,8 @@
-//! Orders that people give a Pipeline: annotations that the operator obeys.
+//! Sends requests to the operator, as annotations on a Pipeline.
+//!
+//! The annotations for a restart and a password rotation stay on the Pipeline. The operator removes those for a switchover and for
+//! accepting a data loss once it has handled them. The plugin waits for that, and withdraws such a request after a timeout or an
+//! interrupt, so that it cannot take effect unexpectedly later.
 
 use std::time::Duration;
 
@@ -27,13 +31,13 @@ use crate::{
     render::user::rotation::WITH_CLIENTS,
 };
 
-/// The operator answers sooner, if there is one.
+/// How long to wait for the operator to handle a request.
 const ANSWER_PATIENCE: Duration = Duration::from_mins(1);
-/// Whoever writes the Pipeline's status at the same moment makes an attempt fail.
+/// A concurrent status update makes an attempt fail.
 const TAKE_BACK_ATTEMPTS: u32 = 5;
 const TAKE_BACK_PATIENCE: Duration = Duration::from_secs(10);
 
-/// Has all pods replaced, as `kubectl rollout restart` does with a Deployment's.
+/// Requests a rolling restart, as `kubectl rollout restart` does for a Deployment.
 pub(super) async fn restart(pipelines: &Api<Pipeline>, name: &str) -> anyhow::Result<()> {
     // A manifest that reverts the annotation to an earlier time restarts nothing.
     annotate_lastingly(pipelines, name, restart_patch()?).await
@@ -45,7 +49,7 @@ pub(super) fn restart_patch() -> anyhow::Result<serde_json::Value> {
     Ok(json!({ "metadata": { "annotations": { (label::RESTARTED_AT): now.to_string() } } }))
 }
 
-/// Has all passwords of the group's own users changed, and that of `clients` with them if it was made for them.
+/// Requests new passwords for the group's internal users. With `clients`, a generated client password is replaced too.
 pub(super) async fn rotate_passwords(
     pipelines: &Api<Pipeline>,
     name: &str,
@@ -76,10 +80,10 @@ async fn annotate_lastingly(
         .with_context(|| format!("annotating pipeline/{name}"))
 }
 
-/// What a person has to know before choosing whose data is kept.
+/// The warning that the user must confirm before choosing the pod whose data is kept.
 ///
 /// # Errors
-/// When the pod is none of the group's, or nobody has to choose.
+/// When the pod is not a data pod of the group, or no decision is needed.
 pub(super) fn question(pipeline: &Pipeline, pod: &str) -> anyhow::Result<String> {
     let name = pipeline.name_any();
     if Names::new(&name).ordinal(pod).is_none() {
@@ -113,7 +117,7 @@ pub(super) fn question(pipeline: &Pipeline, pod: &str) -> anyhow::Result<String>
     bail!("{name} has a master and has lost nothing: there is nothing to accept")
 }
 
-/// Whom the master is moved to if nobody is named: a replica that has all data.
+/// The default target of a switchover: a replica that is in sync.
 ///
 /// # Errors
 /// When there is none.
@@ -128,10 +132,10 @@ pub(super) fn successor(name: &str, pods: &[Pod]) -> anyhow::Result<String> {
     })
 }
 
-/// Has the master moved to a pod, and waits until that is done.
+/// Requests a switchover to a pod, and waits until the operator has handled it.
 ///
 /// # Errors
-/// Why it was not done, in the operator's words.
+/// When the pod was not promoted, with the operator's reason.
 pub(super) async fn switch_over(
     cluster: &Cluster,
     seen: &Pipeline,
@@ -146,10 +150,10 @@ pub(super) async fn switch_over(
     bail!("{pod} was not promoted: {why}")
 }
 
-/// Lets the group go on with the data of one pod, unless another Pipeline has taken its name since it was looked at.
+/// Requests that the group continues with the data of one pod. Fails if the Pipeline was recreated since it was `seen`.
 ///
 /// # Errors
-/// When the operator does not answer.
+/// When the operator does not handle the request in time.
 pub(super) async fn accept_data_loss(
     pipelines: &Api<Pipeline>,
     seen: &Pipeline,
@@ -159,7 +163,7 @@ pub(super) async fn accept_data_loss(
     order.await.map(drop)
 }
 
-/// Gives an order by an annotation, and waits until the operator has answered it; returns the Pipeline of then.
+/// Sets an annotation, and waits until the operator has removed it. Returns the Pipeline at that time, unless it was deleted.
 async fn order(
     pipelines: &Api<Pipeline>,
     seen: &Pipeline,
@@ -182,7 +186,7 @@ async fn order(
         () = tokio::time::sleep(ANSWER_PATIENCE) => "the operator did not finish within a minute".to_owned(),
         Ok(()) = tokio::signal::ctrl_c() => "the command was interrupted".to_owned(),
     };
-    // An operator must not follow it when nobody thinks of it any more.
+    // Withdraw the request, or the operator could carry it out when the user no longer expects that.
     let attempts = async {
         let mut taken = take_back(pipelines, &name, order).await;
         for _ in 1..TAKE_BACK_ATTEMPTS {
@@ -210,7 +214,7 @@ async fn order(
     )
 }
 
-/// Takes an order off the Pipeline, if it is still this one; says whether it was.
+/// Removes the annotation if it still has this value, and returns whether it did.
 async fn take_back(
     pipelines: &Api<Pipeline>,
     name: &str,

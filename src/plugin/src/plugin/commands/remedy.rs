@@ -1,11 +1,10 @@
-//! What a person can do about each reason of a condition. Pure.
+//! The remedy that `status` and `explain` show for each reason of a condition. Pure.
 
 use crate::api::Reason;
 
 const EDIT: &str = "Correct the spec: kubectl edit pipeline {}";
 
-/// What to do about a reason that does not pass by itself, and where its message does not say it. `{}` is the
-/// Pipeline's name.
+/// The remedies for reasons that need the user's action, and whose message does not include one. `{}` is the Pipeline's name.
 pub(super) const REMEDIES: &[(Reason, &str)] = &[
     (Reason::InvalidSpec, EDIT),
     (Reason::DirectiveRefused, EDIT),
@@ -39,7 +38,7 @@ pub(super) const REMEDIES: &[(Reason, &str)] = &[
     ),
 ];
 
-/// What passes without anybody's help, as long as an operator runs.
+/// The reasons that clear by themselves while the operator runs.
 pub(super) const PASSING: &[Reason] = &[
     Reason::Disagreement,
     Reason::FailingOver,

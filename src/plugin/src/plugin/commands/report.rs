@@ -1,7 +1,7 @@
-//! All that a bug report needs, in one archive: what the group looks like, its objects, events and logs, and versions.
+//! The command `report`: writes a group's status, objects, events, logs and versions into one archive for a bug report.
 //!
-//! Reads what the person who asks may read, and says what it could not. Of Secrets only the names are asked for, so that
-//! no data of theirs ever comes here; everything else passes through `redaction`.
+//! It collects what the user has the permission to read, and lists what is missing. Of Secrets it requests only the metadata, so
+//! their data never reaches this process. Objects and the logs of the group's pods pass through `redaction`.
 
 use std::{
     fs::{File, OpenOptions},
@@ -40,14 +40,14 @@ use crate::{
 
 mod redaction;
 
-/// How much of each log is kept: its end.
+/// How many lines are kept from the end of each log.
 const LOG_LINES: i64 = 5_000;
 /// How many logs are read at once.
 const LOGS_AT_ONCE: usize = 8;
 /// Selects the pods of the operator.
 const OPERATOR: &str = "app.kubernetes.io/name=pipelineoperator";
 
-/// The files of a report, and what could not be had.
+/// The files of a report, and the items that could not be read.
 #[derive(Debug, Default)]
 struct Report {
     files: Vec<(String, String)>,
@@ -58,7 +58,7 @@ impl Report {
     /// Reads everything about a Pipeline.
     ///
     /// # Errors
-    /// When the Pipeline or its pods cannot be read; all else may be missing.
+    /// When the Pipeline or its pods cannot be read. Any other failure to read is only recorded.
     async fn collect(cluster: &Cluster, name: &str) -> anyhow::Result<Self> {
         let (pipeline, pods) = (cluster.stored(name).await?, cluster.pods(name).await?);
         let (overview, now) = (Overview::of(&pipeline.effective(), &pods), Timestamp::now());
@@ -157,12 +157,12 @@ impl Report {
         Ok(())
     }
 
-    /// Which Secrets there are; what is in them is not asked for.
+    /// Lists the names of the Secrets, without requesting their data.
     async fn add_secrets(&mut self, cluster: &Cluster, name: &str) {
         let all = cluster.api::<Secret>();
         let ours = ListParams::default().labels(&of_group(name));
         match all.list_metadata(&ours).await {
-            // Nothing but names: annotations have hashes of what is in them.
+            // Only the names, because the annotations contain hashes of the data.
             Ok(found) => {
                 let names = found.items.iter().map(|known| known.name_any() + "\n");
                 self.add("secrets.txt", names.collect::<String>());
@@ -171,7 +171,7 @@ impl Report {
         }
     }
 
-    /// The events about the Pipeline and about whatever is called after it.
+    /// Adds the events of the Pipeline, and of the objects whose names begin like those of its data pods or Dukes.
     async fn add_events(&mut self, cluster: &Cluster, name: &str) -> anyhow::Result<()> {
         let all = cluster.api::<Event>();
         let names = Names::new(name);
@@ -226,7 +226,7 @@ impl Report {
         }
     }
 
-    /// What the operator says of this Pipeline, and nothing that it says of others.
+    /// Adds the operator's log lines about this Pipeline, and none about others.
     async fn add_operator(&mut self, cluster: &Cluster, name: &str) {
         let all: Api<Pod> = Api::all(cluster.client.clone());
         let found = match all.list(&ListParams::default().labels(OPERATOR)).await {
@@ -257,10 +257,10 @@ impl Report {
         }
     }
 
-    /// Writes the archive, into a folder of its own, and never over another file; says what is in it.
+    /// Writes the archive, with all files in one folder, and returns a listing of them. Never overwrites a file.
     ///
     /// # Errors
-    /// When the file is there already, or cannot be written.
+    /// When the file exists, or cannot be written.
     fn write(&self, file: &Path) -> anyhow::Result<String> {
         let name = file.file_name().unwrap_or_default().to_string_lossy();
         let folder = name.split('.').find(|part| !part.is_empty());
@@ -290,7 +290,7 @@ impl Report {
         archive.into_inner()?.finish()?.flush()
     }
 
-    /// What could not be had.
+    /// The items that could not be read.
     fn missing(&self) -> &[String] {
         &self.missing
     }
@@ -307,13 +307,13 @@ fn resources() -> impl Iterator<Item = ApiResource> {
     ])
 }
 
-/// Where a report is written unless somebody says otherwise.
+/// The name of the archive, unless the user gives one.
 fn default_file(name: &str, now: Timestamp) -> PathBuf {
     let time = now.strftime("%Y%m%dT%H%M%SZ");
     PathBuf::from(format!("pipeline-{name}-{time}.tar.gz"))
 }
 
-/// The end of a log; of the only container if none is named.
+/// The end of a container's log. An empty `container` selects the pod's only one.
 async fn log(api: &Api<Pod>, pod: &str, container: &str, previous: bool) -> kube::Result<String> {
     let what = LogParams {
         container: (!container.is_empty()).then(|| container.to_owned()),
@@ -325,7 +325,7 @@ async fn log(api: &Api<Pod>, pod: &str, container: &str, previous: bool) -> kube
     api.logs(pod, &what).await
 }
 
-/// Whether a line of the operator's log names `namespace/name`, and not one that merely begins or ends so.
+/// Whether a line of the operator's log contains `namespace/name` as a whole, and not as part of a longer name.
 fn speaks_of(line: &str, ours: &str) -> bool {
     let is_part = |c: char| c.is_ascii_alphanumeric() || c == '-';
     line.match_indices(ours).any(|(at, _)| {

@@ -1,6 +1,6 @@
-//! What one Pipeline looks like: who leads and since when, every pod, and what is not as it should be. Pure.
+//! The status screen of one Pipeline: its master, its pods and its problems. Pure.
 //!
-//! [`Overview`] is what programs are given; people read the same as text.
+//! [`Overview`] holds the data. It is serialised for `--output`, and otherwise formatted as text.
 
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::{
@@ -43,10 +43,10 @@ pub(super) struct Overview {
     parent: Option<String>,
     #[serde(skip)]
     is_from_chart: bool,
-    /// Nothing if no operator has looked at it yet.
+    /// `None` until the operator has reconciled it.
     pub(super) phase: Option<Phase>,
     reason: Option<String>,
-    /// Whether the status speaks of the present spec.
+    /// Whether the status describes the current spec.
     pub(super) is_current: bool,
     master: Option<Master>,
     last_master: Option<String>,
@@ -69,18 +69,18 @@ pub(super) struct Overview {
     /// Whether the group serves plaintext, if it serves TLS.
     #[serde(skip)]
     plaintext: Option<Plaintext>,
-    /// What a reader of the conditions alone would miss.
+    /// Remarks that the conditions alone do not convey.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) notes: Vec<String>,
     /// The data pods that have yet to be replaced.
     pending_restart: Vec<String>,
     /// Why the operator does not take its next steps yet.
     pub(super) waiting_for: Vec<String>,
-    /// Those that are not as wanted.
+    /// The conditions that report a problem.
     pub(super) conditions: Vec<Condition>,
 }
 
-/// Who takes writes.
+/// The server that accepts writes.
 #[derive(Clone, Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 struct Master {
@@ -88,7 +88,7 @@ struct Master {
     address: Option<String>,
     epoch: Option<i64>,
     since: Option<Time>,
-    /// Who was master before; nothing if nobody was or it is not known.
+    /// The previous master, if there was one and it is known.
     before: Option<String>,
     /// Why it became master.
     cause: Option<String>,
@@ -104,7 +104,7 @@ pub(super) struct Candidate {
 }
 
 impl Candidate {
-    /// None while the group has a master or follows a source, when the status does not keep these figures current.
+    /// Empty while the group has a master or follows a source, because the status does not keep these figures current then.
     pub(super) fn all(pipeline: &Pipeline) -> Vec<Self> {
         let status = pipeline.status.iter();
         let leaderless = status.filter(|it| it.master.is_none() && follow::under_way(it).is_none());
@@ -129,12 +129,12 @@ impl Candidate {
     }
 }
 
-/// Who could replace it.
+/// The Dukes that can fail the master over.
 #[derive(Clone, Debug, Serialize)]
 struct Dukes {
     ready: usize,
     wanted: i32,
-    /// How many have to find the master down.
+    /// How many must consider the master down.
     quorum: i32,
 }
 
@@ -148,7 +148,7 @@ pub(super) struct PodLine {
     pub(super) ready: bool,
     created: Option<Time>,
     node: Option<String>,
-    /// What is to be known beyond that.
+    /// Further details, such as the replication state.
     pub(super) state: String,
     /// Present while its server receives or loads data.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -158,7 +158,7 @@ pub(super) struct PodLine {
     pub(super) is_in_sync: bool,
     #[serde(skip)]
     pub(super) facts: PodFacts,
-    /// Since when it has been ready, or not.
+    /// When its readiness last changed.
     pub(super) since: Option<Time>,
 }
 
@@ -222,7 +222,7 @@ impl Overview {
         }
     }
 
-    /// The whole screen; it ends with a line break.
+    /// The whole screen, with a final line break.
     pub(super) fn text(&self, now: Timestamp) -> String {
         let complaints = self.conditions.iter().map(|condition| {
             let Condition {
@@ -273,7 +273,7 @@ impl Overview {
         remedy.map_or_else(String::new, |remedy| format!("  -> {remedy}\n"))
     }
 
-    /// How it is in a line, and whether that is news.
+    /// The phase and its reason, and a warning if they describe an older spec.
     pub(super) fn headline(&self) -> String {
         let Self {
             namespace, name, ..
@@ -327,7 +327,7 @@ impl Overview {
         )
     }
 
-    /// Who could replace the master, and who is to be replaced.
+    /// Describes the Dukes, and the pods that wait for a restart.
     fn prospects(&self) -> String {
         let Dukes {
             ready,
@@ -432,7 +432,7 @@ impl Master {
 pub(super) const DUKE: &str = "duke";
 
 impl PodLine {
-    /// Reads a pod; the status may say how its server is doing.
+    /// `node` is the pod's entry in the status, which describes its server.
     fn of(pod: &Pod, node: Option<&Node>) -> Option<Self> {
         let facts = PodFacts::of(pod)?;
         let component = pod.labels().get(label::COMPONENT);
@@ -475,7 +475,7 @@ impl PodLine {
     }
 }
 
-/// What is to be known of a pod beyond its columns.
+/// The details of a pod that the other columns do not show.
 fn state(facts: &PodFacts, is_duke: bool, node: Option<&Node>) -> String {
     if facts.terminating {
         return "terminating".to_owned();
@@ -491,7 +491,7 @@ fn state(facts: &PodFacts, is_duke: bool, node: Option<&Node>) -> String {
         return format!("not in sync, {} data{percent}", stage.to_lowercase());
     }
     let is_master = facts.role.as_deref() == Some(label::ROLE_MASTER);
-    // That is what a replica's readiness means.
+    // A replica is ready while it is in sync.
     let known = match facts.ready {
         _ if is_duke || is_master => return String::new(),
         true => "in sync",
@@ -509,7 +509,8 @@ fn state(facts: &PodFacts, is_duke: bool, node: Option<&Node>) -> String {
     }
 }
 
-/// What does not hold, but for the sum of all, which the headline says; and what was lost.
+/// Whether a condition reports a problem, a data loss or low memory. Summary conditions never do, because the headline covers
+/// them.
 fn is_wrong(condition: &Condition) -> bool {
     let kind = condition.type_.as_str();
     let is_loss = kind == ConditionType::DataLost.as_str();

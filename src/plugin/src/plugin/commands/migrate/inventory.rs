@@ -1,4 +1,4 @@
-//! The objects that belong to a group of either kind.
+//! Finds and names the objects that belong to a group of either kind.
 
 use anyhow::Context as _;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};

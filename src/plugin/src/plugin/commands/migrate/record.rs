@@ -1,4 +1,5 @@
-//! The annotation with which a group remembers what it was moved from. It is written before anything else changes.
+//! The annotation in which a group records the deployment that it replaces. It is written before anything else changes, so that an
+//! interrupted `migrate` can be continued or undone.
 
 use std::{collections::BTreeMap, net::SocketAddr};
 

@@ -1,4 +1,4 @@
-//! How a move reaches the group's own servers.
+//! The addresses, credentials and commands with which a switchover reaches the group's own servers.
 
 use anyhow::Context as _;
 use k8s_openapi::api::core::v1::{Pod, Secret};

@@ -1,16 +1,17 @@
-//! Takes out of objects what may be a secret, before anything of them is written down. Pure.
+//! Removes possible secrets from objects and logs before they are written into a report. Pure.
 //!
-//! What is left is named, not guessed: of annotations those that mean something here, of environment variables no value,
-//! of configuration no word that follows the name of a password. Secrets never come here; their data is not even read.
+//! Annotations keep their value only if they are on a list. Environment variables lose every value. Directives and command lines
+//! lose what follows a name that suggests a password, and URLs in objects lose their credentials. Secrets never pass through here,
+//! because their data is not read.
 
 use serde_json::{Map, Value};
 
 use crate::api::label;
 
-/// What stands where something was.
+/// The placeholder for a removed value.
 const REDACTED: &str = "(left out)";
 
-/// Annotations that may be read by anybody.
+/// The annotations that are known to hold no secret.
 const ANNOTATIONS: &[&str] = &[
     label::ACCEPT_DATA_LOSS,
     label::CANDIDATE,
@@ -29,19 +30,19 @@ const ANNOTATIONS: &[&str] = &[
     "kubectl.kubernetes.io/default-container",
 ];
 
-/// In the name of a directive or an option: what follows is a secret.
+/// A directive or option whose name contains one of these is assumed to have a secret value.
 const SECRET_WORDS: &[&str] = &["pass", "auth", "secret", "token", "credential", "user"];
 
-/// Directives that sound like one and are none.
+/// Names that contain one of [`SECRET_WORDS`], but have no secret value.
 const HARMLESS: &[&str] = &["tls-auth-clients", "users"];
 
-/// The password of `redis-cli` stands behind it.
+/// The option of `redis-cli` that takes a password.
 const PASSWORD_OPTION: &str = "-a";
 
-/// Fields with sentences of the operator and of Kubernetes, which tell no secret unless they quote a server.
+/// Fields with messages of the operator or Kubernetes. They contain a secret only if they quote a server's output.
 const SENTENCES: &[&str] = &["cause", "message", "phaseReason"];
 
-/// Redacts an object, with all that is in it.
+/// Redacts an object recursively.
 pub(super) fn redact(value: &mut Value) {
     match value {
         Value::Object(fields) => redact_fields(fields),
@@ -52,7 +53,7 @@ pub(super) fn redact(value: &mut Value) {
 }
 
 fn redact_fields(fields: &mut Map<String, Value>) {
-    // Who wrote which field when: long, and of no use to anybody here.
+    // This field is long, and does not help with a bug report.
     fields.remove("managedFields");
     for (key, value) in fields.iter_mut() {
         match (key.as_str(), value) {
@@ -83,7 +84,7 @@ fn redact_fields(fields: &mut Map<String, Value>) {
     }
 }
 
-/// The words of a command: the one behind the name of a password is redacted.
+/// Redacts a list of arguments, including each one that follows the name of a password.
 fn redact_items(items: &mut [Value]) {
     let mut follows = false;
     for item in items {
@@ -100,7 +101,7 @@ fn redact_items(items: &mut [Value]) {
     }
 }
 
-/// The same text without who logs in to an address, as in `redis://user:password@host`.
+/// Removes the credentials from URLs such as `redis://user:password@host`.
 fn without_logins(text: &str) -> String {
     let mut parts = text.split("://");
     let first = parts.next().unwrap_or_default().to_owned();
@@ -115,14 +116,14 @@ fn without_logins(text: &str) -> String {
     })
 }
 
-/// The same text, each line without what follows the name of a password.
+/// Removes credentials from URLs, and from each line whatever follows the name of a password.
 fn lines(text: &str) -> String {
     parts(&without_logins(text), &['\n'], |line| {
         directive_without_secret(line).or_else(|| command_without_secret(line))
     })
 }
 
-/// A log, whose lines begin with their time. A server that cannot read its configuration quotes it.
+/// Redacts a log whose lines begin with a timestamp. A server logs the directive that it cannot parse.
 pub(super) fn log(text: &str) -> String {
     parts(text, &['\n'], |line| {
         let (time, said) = line.split_once(' ')?;
@@ -130,7 +131,7 @@ pub(super) fn log(text: &str) -> String {
     })
 }
 
-/// Sentences of which one may quote the last words of a server, which quote its configuration.
+/// Redacts a message that may quote a failed server's last output, in which a directive follows `>>>`.
 pub(super) fn sentence(text: &str) -> String {
     parts(text, &['\n', '|'], |part| {
         let (before, quoted) = part.split_once(">>>")?;
@@ -138,7 +139,7 @@ pub(super) fn sentence(text: &str) -> String {
     })
 }
 
-/// The same text, with some of its parts written anew; `ends` end them.
+/// Splits a text after each of `ends`, and replaces the parts for which `anew` returns a value.
 fn parts(text: &str, ends: &[char], anew: impl Fn(&str) -> Option<String>) -> String {
     let parts = text.split_inclusive(ends).map(|part| {
         let said = part.trim_end_matches(ends);
@@ -148,7 +149,7 @@ fn parts(text: &str, ends: &[char], anew: impl Fn(&str) -> Option<String>) -> St
     parts.collect()
 }
 
-/// A command without what follows the first option (`--pass x`) or variable (`PASSWORD=x`) that sounds like a secret.
+/// Cuts a command line after the first option (`--pass x`) or variable (`PASSWORD=x`) whose name suggests a secret.
 fn command_without_secret(line: &str) -> Option<String> {
     let mut end = 0_usize;
     for word in line.split_inclusive([' ', '\t', '=']) {
@@ -163,7 +164,7 @@ fn command_without_secret(line: &str) -> Option<String> {
     None
 }
 
-/// A line that is a directive or an option with a secret in it, without that.
+/// Removes the value from a directive or option whose name suggests a secret. `None` for any other line.
 fn directive_without_secret(line: &str) -> Option<String> {
     let words = line.trim_start_matches(|c: char| c.is_whitespace() || "'\">".contains(c));
     let at = words.find([' ', '\t', '='])?;
@@ -175,7 +176,7 @@ fn directive_without_secret(line: &str) -> Option<String> {
     has_secret.then(|| format!("{name} {REDACTED}"))
 }
 
-/// Whether a word looks like a name in a configuration or on a command line, rather than one of a sentence.
+/// Whether a word has the form of a directive or option, as opposed to the capitalised start of a sentence.
 fn is_directive(word: &str) -> bool {
     word.chars()
         .all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || "-_".contains(c))
