@@ -1,13 +1,13 @@
 //! Imports run one way: no file leads back to itself by what it uses. Only a module and those inside it may use each other.
 //!
-//! Goes by the `use` lines at the top of files, without those of tests.
+//! Reads every path that begins with `crate::` or `super::`, in `use` lines and elsewhere, except in tests and comments.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{assert_none, sources};
 
-/// Modules of the operator, lowest layer first. Within a list, a module may import only from those before it.
-const LAYERS: [&[&str]; 3] = [
+/// Modules of the operator and the plugin, lowest layer first. Within a list, a module may import only from those before it.
+const LAYERS: [&[&str]; 4] = [
     &["api", "kubernetes", "render", "controller"],
     &[
         "controller::observe",
@@ -27,6 +27,12 @@ const LAYERS: [&[&str]; 3] = [
         "controller::plan::status",
         "controller::plan::maintenance",
         "controller::plan",
+    ],
+    &[
+        "plugin::output",
+        "plugin::cluster",
+        "plugin::source",
+        "plugin::commands",
     ],
 ];
 
@@ -71,6 +77,35 @@ fn paths(tree: &str) -> Vec<String> {
     all
 }
 
+/// The paths within its own crate that a file names, except in its tests, comments and visibilities.
+fn named(text: &str) -> Vec<String> {
+    let lines = text
+        .split("mod tests {\n")
+        .next()
+        .unwrap_or_default()
+        .lines();
+    let lines: Vec<_> = lines
+        .filter(|line| !line.trim_start().starts_with("//"))
+        .collect();
+    let code = lines.join("\n");
+    let is_in_path = |it: char| it.is_alphanumeric() || it == '_' || it == ':';
+    let (mut all, mut rest) = (Vec::new(), code.as_str());
+    while let Some(start) = rest.find(is_in_path) {
+        let before = &code[..code.len() - rest.len() + start];
+        rest = &rest[start..];
+        let mut end = rest.find(|it| !is_in_path(it)).unwrap_or(rest.len());
+        if rest[..end].ends_with("::") && rest[end..].starts_with('{') {
+            end = rest.find(';').unwrap_or(rest.len());
+        }
+        let is_local = rest.starts_with("crate::") || rest.starts_with("super::");
+        if is_local && !before.ends_with("pub(in ") && !before.ends_with("#[cfg(test)]\nuse ") {
+            all.extend(paths(&rest[..end]));
+        }
+        rest = &rest[end..];
+    }
+    all
+}
+
 /// The file to which a path leads from a module; nothing for other crates.
 fn target(from: &Module, path: &str, known: &BTreeMap<Module, String>) -> Option<Module> {
     let mut at = from.clone();
@@ -93,15 +128,24 @@ fn planner() -> Module {
     ["", "controller", "plan"].map(str::to_owned).into()
 }
 
-/// The files that each one uses, except those inside it and around it. An import from `plan.rs` always counts.
+/// A module of the plugin, by its path below `plugin`.
+fn plugin(path: &[&str]) -> Module {
+    let parts = ["src/plugin/", "plugin"].iter().chain(path);
+    parts.map(|part| (*part).to_owned()).collect()
+}
+
+/// The plugin's entry point and its dispatcher.
+fn dispatchers() -> [Module; 2] {
+    [plugin(&[]), plugin(&["commands"])]
+}
+
+/// The files that each one uses, except those inside it and around it. An import from `plan.rs` or a dispatcher always counts.
 fn imports(known: &BTreeMap<Module, String>) -> BTreeMap<&Module, BTreeSet<Module>> {
+    let always_counts = |to: &Module| *to == planner() || dispatchers().contains(to);
     let of = |from: &Module, text: &str| {
-        let text = text.replace("#[cfg(test)]\nuse ", "");
-        let text = text.replace("\npub use ", "\nuse ");
-        let trees = text.split("\nuse ").skip(1);
-        let all = trees.flat_map(|rest| paths(rest.split(';').next().unwrap_or_default()));
+        let all = named(text).into_iter();
         let used = all.filter_map(|path| target(from, &path, known));
-        used.filter(|to| !to.starts_with(from) && (!from.starts_with(to) || *to == planner()))
+        used.filter(|to| !to.starts_with(from) && (!from.starts_with(to) || always_counts(to)))
             .collect()
     };
     known
@@ -110,17 +154,23 @@ fn imports(known: &BTreeMap<Module, String>) -> BTreeMap<&Module, BTreeSet<Modul
         .collect()
 }
 
+/// The files that one uses, directly or through others.
+fn reachable<'a>(
+    imports: &'a BTreeMap<&Module, BTreeSet<Module>>,
+    start: &'a Module,
+) -> BTreeSet<&'a Module> {
+    let (mut seen, mut open) = (BTreeSet::new(), vec![start]);
+    while let Some(at) = open.pop() {
+        let next = imports.get(at).into_iter().flatten();
+        open.extend(next.filter(|to| seen.insert(*to)));
+    }
+    seen
+}
+
 /// The files that lead back to themselves.
 fn circular(known: &BTreeMap<Module, String>) -> Vec<String> {
     let imports = imports(known);
-    let leads_back = |start: &&Module| {
-        let (mut seen, mut open) = (BTreeSet::new(), vec![*start]);
-        while let Some(at) = open.pop() {
-            let next = imports.get(at).into_iter().flatten();
-            open.extend(next.filter(|to| seen.insert(*to)));
-        }
-        seen.contains(start)
-    };
+    let leads_back = |start: &&Module| reachable(&imports, start).contains(start);
     known
         .keys()
         .filter(leads_back)
@@ -132,7 +182,11 @@ fn circular(known: &BTreeMap<Module, String>) -> Vec<String> {
 fn upward(known: &BTreeMap<Module, String>) -> Vec<String> {
     let rank = |layers: &[&str], module: &Module| {
         // The operator and its model share one tree of module paths.
-        let path = module.join("::").replace("src/model/", "") + "::";
+        let path = module
+            .join("::")
+            .replace("src/model/", "")
+            .replace("src/plugin/", "")
+            + "::";
         layers
             .iter()
             .position(|layer| path.starts_with(&format!("::{layer}::")))
@@ -207,6 +261,65 @@ fn every_folder_of_the_planner_has_a_layer() {
             .map(str::to_owned)
             .collect::<BTreeSet<_>>()
     );
+}
+
+#[test]
+fn an_inline_path_counts_unless_it_is_in_a_test_a_comment_or_a_visibility() {
+    let ignored = "/// [`super::commands`]\npub(in crate::plugin::commands) fn f() {}\nmod tests {\n crate::plugin::commands::f() }";
+    let files = [
+        ("src/plugin/src/plugin.rs", ""),
+        ("src/plugin/src/plugin/cluster.rs", ignored),
+        ("src/plugin/src/plugin/commands.rs", ""),
+        (
+            "src/plugin/src/plugin/output.rs",
+            "fn f(_: &crate::plugin::cluster::Cluster) {}",
+        ),
+        (
+            "src/plugin/src/plugin/source.rs",
+            "fn f() { g(super::commands::f()) }",
+        ),
+    ];
+    let known = files.map(|(path, text)| (module(path).unwrap(), text.to_owned()));
+    assert_eq!(
+        upward(&known.into()),
+        [
+            "plugin::output imports plugin::cluster",
+            "plugin::source imports plugin::commands"
+        ]
+    );
+}
+
+#[test]
+fn every_module_of_the_plugin_has_a_layer() {
+    let (known, root) = (modules(), plugin(&[]));
+    let inside = known
+        .keys()
+        .filter_map(|module| module.strip_prefix(root.as_slice())?.first());
+    let found: BTreeSet<_> = inside.map(|name| format!("plugin::{name}")).collect();
+    let listed: BTreeSet<_> = LAYERS[3].iter().map(|it| (*it).to_owned()).collect();
+    assert_eq!(found, listed);
+}
+
+#[test]
+fn nothing_imports_from_a_dispatcher_of_the_plugin() {
+    let known = modules();
+    let mut offenders = imports(&known);
+    offenders.retain(|_, used| dispatchers().iter().any(|it| used.contains(it)));
+    let offenders: Vec<_> = offenders.keys().map(|it| it[1..].join("::")).collect();
+    assert_none(&offenders, "move the imported item to a module of its own");
+}
+
+#[test]
+fn the_import_from_a_running_server_uses_nothing_of_helm() {
+    let known = modules();
+    let imports = imports(&known);
+    let [running, helm] = ["running", "helm"].map(|name| plugin(&["source", "import", name]));
+    assert!(known.contains_key(&running) && known.contains_key(&helm));
+    let starts = known.keys().filter(|it| it.starts_with(&running));
+    let used = starts.flat_map(|start| reachable(&imports, start));
+    let offenders = used.filter(|it| it.starts_with(&helm));
+    let offenders: Vec<_> = offenders.map(|it| it[1..].join("::")).collect();
+    assert_none(&offenders, "move what both need out of the folder helm");
 }
 
 #[test]
