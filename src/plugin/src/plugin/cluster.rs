@@ -1,4 +1,7 @@
-//! What is read of the cluster: the Pipelines of one namespace, their pods, and the events about them.
+//! The second layer: access to the Kubernetes cluster.
+//!
+//! [`Cluster`] holds the client, and reads the Pipelines, pods and events of one namespace. The modules below it resolve names,
+//! write to groups, run kubectl and start temporary pods. Every request uses the caller's own Kubernetes credentials.
 
 use std::net::IpAddr;
 
@@ -17,32 +20,39 @@ use kube::{
     runtime::{WatchStreamExt as _, watcher},
 };
 
-use super::{
-    kubectl::{
-        Kubectl,
-        cli::{Login, Place},
-    },
-    screen::Overview,
+use self::kubectl::{
+    Kubectl,
+    cli::{Login, Place},
 };
 use crate::{
-    api::{Pipeline, label, names::Names},
+    api::{Pipeline, ShardedPipeline, label, names::Names},
     controller::event::SWITCHOVER_REFUSED,
     kubernetes::request::Api,
     render::tls::SOCKET,
 };
 
-/// The Pipelines of one namespace, and their pods.
-pub(super) struct Cluster {
-    pub(super) client: Client,
-    pub(super) pipelines: Api<Pipeline>,
-    pub(super) namespace: String,
-    pub(super) kubectl: Kubectl,
-    pub(super) pods: Api<Pod>,
+pub(crate) mod backup_job;
+pub(crate) mod capacity;
+pub(crate) mod coverage;
+pub(crate) mod edit;
+pub(crate) mod group;
+pub(crate) mod kubectl;
+pub(crate) mod protection;
+pub(crate) mod session;
+pub(crate) mod workload;
+
+/// The connection to one namespace.
+pub(crate) struct Cluster {
+    pub(crate) client: Client,
+    pub(crate) pipelines: Api<Pipeline>,
+    pub(crate) namespace: String,
+    pub(crate) kubectl: Kubectl,
+    pub(crate) pods: Api<Pod>,
 }
 
 impl Cluster {
     /// The objects of a kind in the namespace.
-    pub(super) fn api<K: Resource<DynamicType = ()>>(&self) -> Api<K> {
+    pub(crate) fn api<K: Resource<DynamicType = ()>>(&self) -> Api<K> {
         Api::namespaced(self.client.clone(), &self.namespace)
     }
 
@@ -50,7 +60,7 @@ impl Cluster {
     ///
     /// # Errors
     /// When there is no usable kubeconfig.
-    pub(super) async fn open(
+    pub(crate) async fn open(
         namespace: Option<String>,
         context: Option<String>,
     ) -> anyhow::Result<Self> {
@@ -76,7 +86,7 @@ impl Cluster {
     }
 
     /// Uses the namespace of `kubectl`.
-    pub(super) fn new(client: Client, kubectl: Kubectl) -> Self {
+    pub(crate) fn new(client: Client, kubectl: Kubectl) -> Self {
         Self {
             pipelines: Api::namespaced(client.clone(), &kubectl.namespace),
             pods: Api::namespaced(client.clone(), &kubectl.namespace),
@@ -87,14 +97,14 @@ impl Cluster {
     }
 
     /// The names of all Pipelines.
-    pub(super) async fn names(&self) -> anyhow::Result<Vec<String>> {
+    pub(crate) async fn names(&self) -> anyhow::Result<Vec<String>> {
         let found = self.pipelines.list_metadata(&ListParams::default()).await;
         let found = found.context("listing Pipelines")?;
         Ok(found.iter().map(ResourceExt::name_any).collect())
     }
 
-    /// The name that was given, or that of the only Pipeline there is.
-    pub(super) async fn name(&self, given: Option<String>) -> anyhow::Result<String> {
+    /// The given name, or else that of the namespace's only Pipeline.
+    pub(crate) async fn name(&self, given: Option<String>) -> anyhow::Result<String> {
         if let Some(name) = given {
             return Ok(name);
         }
@@ -112,12 +122,12 @@ impl Cluster {
     }
 
     /// A Pipeline with its effective spec. Writing that back would add the defaults to the user's spec.
-    pub(super) async fn get(&self, name: &str) -> anyhow::Result<Pipeline> {
+    pub(crate) async fn get(&self, name: &str) -> anyhow::Result<Pipeline> {
         Ok(self.stored(name).await?.effective())
     }
 
     /// A Pipeline with the spec that the user wrote.
-    pub(super) async fn stored(&self, name: &str) -> anyhow::Result<Pipeline> {
+    pub(crate) async fn stored(&self, name: &str) -> anyhow::Result<Pipeline> {
         let found = self.pipelines.get_opt(name).await;
         let found = found.with_context(|| format!("reading pipeline/{name}"))?;
         found.with_context(|| {
@@ -126,8 +136,29 @@ impl Cluster {
         })
     }
 
-    /// The pods of a group, of both kinds.
-    pub(super) async fn pods(&self, name: &str) -> anyhow::Result<Vec<Pod>> {
+    /// A `ShardedPipeline` with its effective spec.
+    pub(crate) async fn parent(&self, name: &str) -> anyhow::Result<ShardedPipeline> {
+        Ok(self.stored_parent(name).await?.effective())
+    }
+
+    /// A `ShardedPipeline` with the spec that the user wrote.
+    pub(crate) async fn stored_parent(&self, name: &str) -> anyhow::Result<ShardedPipeline> {
+        let found = self.api::<ShardedPipeline>().get(name).await;
+        found.with_context(|| format!("reading shardedpipeline/{name}"))
+    }
+
+    /// The shards of a `ShardedPipeline` in order, with their effective specs.
+    pub(crate) async fn shards(&self, parent: &str) -> anyhow::Result<Vec<Pipeline>> {
+        let own = ListParams::default().labels(&format!("{}={parent}", label::SHARDED_PIPELINE));
+        let shards = self.pipelines.list(&own).await;
+        let shards = shards.context("listing Pipelines")?;
+        let mut shards: Vec<_> = shards.items.iter().map(Pipeline::effective).collect();
+        shards.sort_by_key(|it| it.spec.shard.as_ref().map(|it| it.index));
+        Ok(shards)
+    }
+
+    /// The data pods, Dukes and other pods of a Pipeline.
+    pub(crate) async fn pods(&self, name: &str) -> anyhow::Result<Vec<Pod>> {
         let ours = ListParams::default().labels(&of_group(name));
         let pods = self.pods.list(&ours).await.context("listing pods")?;
         Ok(pods.items)
@@ -136,14 +167,14 @@ impl Cluster {
     /// The events about a Pipeline, the newest first.
     ///
     /// # Errors
-    /// When they may not be read.
-    pub(super) async fn events(&self, pipeline: &Pipeline) -> Result<Vec<Event>, kube::Error> {
+    /// When they cannot be listed, for example without the permission.
+    pub(crate) async fn events(&self, pipeline: &Pipeline) -> Result<Vec<Event>, kube::Error> {
         let uid = pipeline.uid().unwrap_or_default();
         self.events_of(&format!("involvedObject.uid={uid}")).await
     }
 
-    /// Why the operator did not move the master last, if that can be read.
-    pub(super) async fn last_refusal(&self, pipeline: &Pipeline) -> Option<String> {
+    /// The message of the operator's last refusal of a switchover, if its event can be read.
+    pub(crate) async fn last_refusal(&self, pipeline: &Pipeline) -> Option<String> {
         let about = format!(
             "involvedObject.uid={},reason={SWITCHOVER_REFUSED}",
             pipeline.uid()?
@@ -160,18 +191,12 @@ impl Cluster {
         Ok(found)
     }
 
-    /// The group as it is now.
-    pub(super) async fn overview(&self, name: &str) -> anyhow::Result<Overview> {
-        let (pipeline, pods) = (self.get(name).await?, self.pods(name).await?);
-        Ok(Overview::of(&pipeline, &pods))
-    }
-
-    /// Where the master is, and how applications log in there.
+    /// The master's pod, and the credentials with which applications log in.
     ///
     /// # Errors
-    /// When nobody is master, or the password may not be read.
-    pub(super) async fn master(&self, name: &str) -> anyhow::Result<(Place, Login)> {
-        let pipeline = self.get(name).await?;
+    /// When the group has no master, or the password cannot be read.
+    pub(crate) async fn master(&self, pipeline: &Pipeline) -> anyhow::Result<(Place, Login)> {
+        let name = pipeline.name_any();
         let master = pipeline.status.as_ref();
         let master = master.and_then(|status| status.master.as_ref());
         let master = master.with_context(|| {
@@ -182,7 +207,7 @@ impl Cluster {
         let mut login = if pipeline.spec.auth.is_none() && pipeline.spec.tls.is_none() {
             Login::default()
         } else {
-            self.login(&pipeline, master).await?
+            self.login(pipeline, master).await?
         };
         login.is_sharded = pipeline.spec.shard.is_some();
         Ok((place, login))
@@ -215,14 +240,14 @@ impl Cluster {
         }
     }
 
-    /// Tells whenever a Pipeline or one of its pods may have changed, and fails if they may not be watched.
-    pub(super) fn changes(&self, name: &str) -> BoxStream<'static, anyhow::Result<()>> {
+    /// Yields whenever a Pipeline or one of its pods may have changed. Yields an error if the user may not watch them.
+    pub(crate) fn changes(&self, name: &str) -> BoxStream<'static, anyhow::Result<()>> {
         let by_name = watcher::Config::default().fields(&format!("metadata.name={name}"));
         let by_label = watcher::Config::default().labels(&of_group(name));
         let pipeline = self.pipelines.changes(&by_name);
         let pods = self.pods.changes(&by_label);
         let changes = stream::select(pipeline.default_backoff(), pods.default_backoff());
-        // What has changed at once is told once. A watch that was lost begins anew.
+        // Simultaneous changes yield once. A lost watch restarts by itself.
         let changes = changes.ready_chunks(64).map(|changes| {
             let mut lost = changes.into_iter().filter_map(Result::err);
             lost.find(is_denied).map_or(Ok(()), |error| {
@@ -244,12 +269,12 @@ fn is_denied(error: &watcher::Error) -> bool {
 }
 
 /// Selects the pods of a Pipeline.
-pub(super) fn of_group(name: &str) -> String {
+pub(crate) fn of_group(name: &str) -> String {
     format!("{}={name}", label::PIPELINE)
 }
 
-/// When an event was told last. One that is told again keeps its beginning.
-pub(super) fn told_at(event: &Event) -> Option<Timestamp> {
+/// When an event last occurred. A repeated event keeps its first time in `event_time`.
+pub(crate) fn told_at(event: &Event) -> Option<Timestamp> {
     let again = event.series.as_ref();
     let again = again.and_then(|all| all.last_observed_time.as_ref());
     let first = again.or(event.event_time.as_ref()).map(|at| at.0);
@@ -257,8 +282,8 @@ pub(super) fn told_at(event: &Event) -> Option<Timestamp> {
     first.max(old)
 }
 
-/// Whether the proxy that the environment names is not meant for this cluster, as kubectl reads `NO_PROXY`. One that the
-/// kubeconfig names is.
+/// Whether to bypass the environment's proxy, as kubectl does for loopback and `NO_PROXY`. Another proxy that the kubeconfig names
+/// is never bypassed.
 fn ignores_proxy(config: &Config) -> bool {
     let named = ["HTTPS_PROXY", "https_proxy"].map(|name| std::env::var(name).ok());
     let mut named = named.into_iter().flatten();
