@@ -193,8 +193,9 @@ impl Decision {
         let in_pods =
             desired_tls.is_some_and(|desired_tls| desired_tls.belongs_in_pods(has_served));
         let mut pipeline = pipeline.clone();
-        pipeline.spec.tls.take_if(|_| !in_pods);
-        pipeline.spec.internal_tls = Some(in_pods);
+        if pipeline.spec.tls.is_none() || !in_pods {
+            (pipeline.spec.tls, pipeline.spec.internal_tls) = (None, Some(in_pods));
+        }
         pipeline
     }
 }

@@ -55,12 +55,13 @@ fn from_template(observed: &Observation, index: u16) -> PipelineSpec {
             keys: vec![client::PASSWORD.to_owned()],
         });
     }
-    // A shard refers to its parent's certificate, so it gets `internalTls` in terms of `tls`.
+    // A shard refers to its parent's certificate, so it needs `tls` beside `internalTls`.
     if spec.tls.is_none() && spec.internal_tls == Some(true) {
         spec.tls = spec.group_tls();
         spec.binding.tls = Some(false);
+    } else {
+        spec.internal_tls = None;
     }
-    spec.internal_tls = None;
     if let Some(tls) = &mut spec.tls {
         let written = tls.written_by_others(&names);
         tls.secret_name = Some(written.unwrap_or_else(|| names.tls_secret()));

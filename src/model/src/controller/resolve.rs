@@ -95,7 +95,7 @@ pub fn resolve(pipeline: &Pipeline, defaults: &Defaults) -> Result<Resolved, Unr
     let has_default_grace = data.termination_grace_period_seconds.is_none();
     let mut data = Data {
         speaks_tls: pipeline.spec.group_tls().is_some(),
-        has_tls_clients: tls.is_some(),
+        has_tls_clients: pipeline.spec.has_tls_clients(),
         ..data::resolve(data, &common, defaults, &mut problems)
     };
     if duke.replicas == 0 && has_default_grace {

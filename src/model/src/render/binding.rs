@@ -195,7 +195,9 @@ fn with_login(
     }
     data.insert(client::PASSWORD, password.unwrap_or_default().to_vec());
     data.insert(client::USERNAME, user.into());
-    let certificates = bundle.map(|it| it.authorities.concat());
+    // Some applications use TLS whenever this key exists.
+    let offered = bundle.filter(|_| resolved.data.has_tls_clients);
+    let certificates = offered.map(|it| it.authorities.concat());
     if let Some(certificates) = certificates.or_else(|| published.certificates.clone()) {
         data.insert("certificates", certificates.into_bytes());
     }
@@ -382,6 +384,16 @@ mod tests {
             "sentinel.nodes",
         );
         assert_eq!(dukes.unwrap(), "duke-oolong.tea.svc.corp.example:26379");
+    }
+
+    #[test]
+    fn internal_tls_changes_nothing_for_applications() {
+        let bundle = bundle("pipeline-oolong", Encryption::Links);
+        let [internal, plain] = [(true, Some(&bundle)), (false, None)].map(|(is_on, bundle)| {
+            let resolved = resolved(json!({ "internalTls": is_on }));
+            Published::default().secret(&resolved, None, bundle).data
+        });
+        assert_eq!(internal, plain);
     }
 
     #[test]

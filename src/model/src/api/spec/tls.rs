@@ -59,6 +59,12 @@ impl PipelineSpec {
         let is_internal = self.internal_tls == Some(true);
         self.tls.clone().or_else(|| is_internal.then(internal))
     }
+
+    /// Whether clients are offered TLS. A shard with `internalTls` has `tls` only to name its parent's certificate.
+    #[must_use]
+    pub fn has_tls_clients(&self) -> bool {
+        self.tls.is_some() && !(self.shard.is_some() && self.internal_tls == Some(true))
+    }
 }
 
 /// An issuer of cert-manager, or of somebody who works with it.

@@ -74,11 +74,7 @@ pub(crate) struct StoreWorker {
 }
 
 /// A pod from a template. It belongs to the Pipeline, if that exists.
-pub(crate) fn from_template(
-    template: PodTemplateSpec,
-    pipeline: &Pipeline,
-    task: &str,
-) -> Pod {
+pub(crate) fn from_template(template: PodTemplateSpec, pipeline: &Pipeline, task: &str) -> Pod {
     let mut metadata = template.metadata.unwrap_or_default();
     metadata.generate_name = Some(format!("{task}-{}-", pipeline.name_any()));
     metadata.owner_references = pipeline.owner_ref(&()).map(|owner| vec![owner]);
@@ -357,11 +353,7 @@ fn add_module_volumes(pod: &mut Pod, data: &Pod, directives: &[String]) -> anyho
 
 impl StoreWorker {
     /// Gives the pod room for a copy of the data: `size`, or what a data pod has and the mover needs.
-    pub(crate) fn reserve_memory(
-        &mut self,
-        data: &Pod,
-        size: Option<&str>,
-    ) -> anyhow::Result<()> {
+    pub(crate) fn reserve_memory(&mut self, data: &Pod, size: Option<&str>) -> anyhow::Result<()> {
         let parse = |text: &str| {
             let bytes = quantity::bytes(&Quantity(text.to_owned()));
             bytes.context("--scratch-memory must be a size such as 8Gi")
