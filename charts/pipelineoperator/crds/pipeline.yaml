@@ -1785,7 +1785,7 @@ spec:
               internalTls:
                 description: |-
                   TLS with a generated CA for the group's own traffic, while clients connect without it. The server image must be built with
-                  TLS. Defaults to `true` in a new group, and has no effect beside `tls`. A change triggers a rolling update.
+                  TLS. It has no effect beside `tls`, and a change triggers a rolling update. Defaults to `true` in a new group.
                 nullable: true
                 type: boolean
               maintenance:

@@ -1796,7 +1796,7 @@ spec:
                   internalTls:
                     description: |-
                       TLS with a generated CA for the group's own traffic, while clients connect without it. The server image must be built with
-                      TLS. Defaults to `true` in a new group, and has no effect beside `tls`. A change triggers a rolling update.
+                      TLS. It has no effect beside `tls`, and a change triggers a rolling update. Defaults to `true` in a new group.
                     nullable: true
                     type: boolean
                   maintenance:
@@ -4520,7 +4520,9 @@ spec:
           message: >-
             cannot be changed, because all shards share one cluster bus; create a new
             ShardedPipeline, and restore a backup into it if this one has data
-          rule: self.?spec.?template.?internalTls == oldSelf.?spec.?template.?internalTls
+          rule: >-
+            self.?spec.?template.?tls.hasValue() ||
+            self.?spec.?template.?internalTls.orValue(true) == oldSelf.?spec.?template.?internalTls.orValue(true)
         - fieldPath: .spec.template.shard
           message: is set by the operator; remove it
           rule: "!has(self.spec.template.shard)"
