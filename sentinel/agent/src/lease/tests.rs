@@ -88,6 +88,7 @@ fn start_with(server: &Stage, mut dukes: Dukes) -> AbortHandle {
         dukes,
         followers: Some(followers(server)),
         link: link(),
+        tls_port: None,
         metrics: Arc::default(),
     };
     let agent = async move {
