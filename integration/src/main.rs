@@ -132,7 +132,7 @@ enum Verb {
     Switchovers,
     /// Takes client libraries through failovers, ordered moves and replaced Dukes.
     Clients(clients::Plan),
-    /// Strikes closed groups of real processes at random, and counts what their clients were told is written.
+    /// Strikes managed groups of real processes at random, and counts what their clients were told is written.
     Nemesis(nemesis::Plan),
     /// Makes everything that is published of a version, in one folder.
     Release(release::Plan),

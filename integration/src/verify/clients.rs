@@ -1,4 +1,4 @@
-//! Client libraries as people use them, while a closed group loses its master, moves it by order, and has its Dukes replaced.
+//! Client libraries as people use them, while a managed group loses its master, switches over, and has its Dukes replaced.
 //!
 //! Each library must write again within two seconds every time, a few slow ones within eight (after a freeze: of its end),
 //! without being restarted, and nothing that was acknowledged may be missing after an ordered move.

@@ -1,4 +1,4 @@
-//! The nemesis: closed groups of real processes under random faults, and a count of every write that their clients were told
+//! The nemesis: managed groups of real processes under random faults, and a count of every write that their clients were told
 //! is taken.
 //!
 //! Each run is drawn from a seed, has machines of its own, and leaves a history if something did not hold. Decides which runs

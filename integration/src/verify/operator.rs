@@ -1,4 +1,4 @@
-//! Stands in for the operator of a closed group whose servers and Dukes are plain processes: gives it its beginning, tells
+//! Stands in for the operator of a managed group whose servers and Dukes are plain processes: gives it its beginning, tells
 //! it who belongs to it, and looks whether it is at rest.
 
 use std::{

@@ -63,7 +63,7 @@ enum Verb {
     },
     /// Runs every schedule of small worlds up to a bound.
     Enumerate(enumerate::Enumerate),
-    /// Has closed groups bear trouble that is no reason to replace their master, for hours.
+    /// Has managed groups bear trouble that is no reason to replace their master, for hours.
     Endure {
         /// For how many virtual hours each kind.
         #[arg(long, default_value_t = 24)]
@@ -99,10 +99,10 @@ enum Verb {
 /// What kind of group is simulated.
 #[derive(Args, Clone, Copy, Debug)]
 struct Kind {
-    /// An open group, as stock Sentinels form it, instead of a closed one.
+    /// A standalone group, as stock Sentinels form it, instead of a managed one.
     #[arg(long)]
     open: bool,
-    /// A closed group in Cluster mode, as one shard of two.
+    /// A managed group in Cluster mode, as one shard of two.
     #[arg(long, conflicts_with = "open")]
     shard: bool,
     /// Add faults of whole machines to every seed, in which a Duke and a server fail together.
@@ -333,7 +333,7 @@ fn mutants(seeds: u64, only: Option<Mutation>, kind: Kind) -> Result<ExitCode> {
 
 fn bench(seconds: u64, kind: Kind) -> Result<ExitCode> {
     let (group, shard) = (kind.group(), kind.options(0, None).shard);
-    // Dukes of an open group look for replicas each ten seconds.
+    // Dukes of a standalone group look for replicas each ten seconds.
     let first = match group {
         Group::Managed => 5 * SECOND,
         Group::Standalone => 30 * SECOND,

@@ -1,4 +1,4 @@
-//! A closed group of three data servers and three Dukes on loopback, and what an operator tells them.
+//! A managed group of three data servers and three Dukes on loopback, and what an operator tells them.
 
 use std::{
     fs,

@@ -1,4 +1,4 @@
-//! A closed group of real processes: data servers with their agents, and Dukes, each pod on a machine of its own.
+//! A managed group of real processes: data servers with their agents, and Dukes, each pod on a machine of its own.
 
 use std::{
     fs,
