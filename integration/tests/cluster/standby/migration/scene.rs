@@ -124,7 +124,8 @@ impl<'a> Move<'a> {
             );
         }
         let script = format!(
-            "set -e; export PATH={path}:$PATH REPOSITORY=$PWD; cd {}; cp \"$KUBECONFIG\" config; export KUBECONFIG=$PWD/config\n\
+            "set -e; export PATH={path}:$PATH REPOSITORY=$PWD; cd {}\n\
+             (umask 077; kubectl config view --minify --flatten > config); export KUBECONFIG=$PWD/config\n\
              kubectl config set-context --current --namespace={} > /dev/null{HELPERS}{lines}",
             self.folder.path().display(),
             self.group.scene.namespace,
