@@ -31,7 +31,12 @@ fn parse(line: &str) -> Result<Arguments, ArgumentError> {
 
 #[test]
 fn the_recorded_metrics_are_current() {
-    check("surface/metrics.txt", &Metrics::new().text(true));
+    let page = Metrics::new().text(true);
+    let mut lines: Vec<&str> = page.split_inclusive('\n').collect();
+    // The samples of one metric come in a random order.
+    let metrics = lines.chunk_by_mut(|one, next| !one.starts_with('#') && !next.starts_with('#'));
+    metrics.for_each(<[&str]>::sort_unstable);
+    check("surface/metrics.txt", &lines.concat());
 }
 
 /// Records the options and variables in the help that the agent accepts, and their defaults.

@@ -418,14 +418,8 @@ async fn questions_that_hang_hold_nobody_while_new_connections_are_answered() {
 
 #[tokio::test]
 async fn a_replica_whose_announced_port_is_closed_is_reached_on_the_tls_port() {
-    // A bound socket that does not listen refuses connections, and keeps its port from other tests.
-    let closed = tokio::net::TcpSocket::new_v4().unwrap();
-    closed.bind(([127, 0, 0, 1], 0).into()).unwrap();
-    let open = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-    let (announced, tls_port) = (
-        closed.local_addr().unwrap(),
-        open.local_addr().unwrap().port(),
-    );
-    assert!(call_any_port(announced, Some(tls_port)).await.is_ok());
+    let (open, _connections) = crate::stage::listen();
+    let announced = SocketAddr::new(open.ip(), 1);
+    assert!(call_any_port(announced, Some(open.port())).await.is_ok());
     assert!(call_any_port(announced, None).await.is_err());
 }
