@@ -21,11 +21,11 @@ pub(super) async fn measure(cluster: &Cluster, samples: usize) -> Result<Table> 
     for (label, spec, storage) in [
         ("Default", json!({}), Some(&volumes)),
         (
-            "No internal TLS",
-            json!({ "internalTls": false }),
+            "Internal TLS",
+            json!({ "internalTls": true }),
             Some(&volumes),
         ),
-        ("No password, volume, limit or TLS", unprotected(), None),
+        ("No password, volume or limit", unprotected(), None),
     ] {
         let (mut ours, mut bare) = (Vec::new(), Vec::new());
         for _ in 0..samples {
