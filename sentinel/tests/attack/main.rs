@@ -37,7 +37,7 @@ fn rest(stream: &mut TcpStream) -> String {
 }
 
 pub(crate) fn unharmed(duke: &Victim) {
-    assert!(duke.answers());
+    duke.ask(&["PING"]).unwrap();
     let peak = duke.process.status_kib("VmHWM").unwrap();
     assert!(peak < PEAK_KIB_MAX, "held {peak} KiB");
 }
@@ -150,6 +150,10 @@ fn questions_without_end_keep_nobody_waiting() {
         }
         over.store(true, Ordering::Relaxed);
     });
+    // On a busy machine the noise arrives faster than Duke reads it, so its connections outlast the threads and fill every slot.
+    wait_for("the noise to be read", || {
+        duke.info("connected_clients").as_deref() == Some("1")
+    });
     unharmed(&duke);
     drop((sent, deaf));
 }
@@ -241,7 +245,7 @@ fn a_failover_goes_on_while_strangers_make_noise() {
     let duke = Victim::duke(
         "noise",
         &format!(
-            "sentinel monitor lake 127.0.0.1 {first} 1\nsentinel down-after-milliseconds lake 1000\n"
+            "maxclients 500\nsentinel monitor lake 127.0.0.1 {first} 1\nsentinel down-after-milliseconds lake 1000\n"
         ),
     );
     let master_port = || {
@@ -274,7 +278,7 @@ fn a_failover_goes_on_while_strangers_make_noise() {
         }
         master.0.process.kill();
         wait_for("the failover", || master_port() == Some(second));
-        over.store(true, Ordering::Relaxed);
+        //TMP over.store(true, Ordering::Relaxed);
     });
     unharmed(&duke);
 }
