@@ -100,9 +100,7 @@ impl Overview {
     pub(crate) fn of(parent: &ShardedPipeline, shards: &[Pipeline]) -> Self {
         let mut status = parent.status.clone().unwrap_or_default();
         let is_fine = |it: &Condition| {
-            it.status == "True"
-                || ConditionType::is_summary(it)
-                || ["AsWanted", "Balanced"].contains(&it.reason.as_str())
+            !super::is_wrong(it) || ["AsWanted", "Balanced"].contains(&it.reason.as_str())
         };
         status.conditions.retain(|it| !is_fine(it));
         for own in shards.iter().filter_map(|it| it.status.as_ref()) {
@@ -236,6 +234,7 @@ status:
   conditions:
   - { type: Ready, status: 'False', reason: R, message: m, lastTransitionTime: '2027-01-01T03:00:00Z' }
   - { type: BackedUp, status: 'False', reason: StoreFull, message: full, lastTransitionTime: '2027-01-01T03:00:00Z' }
+  - { type: DataLost, status: 'True', reason: Lost, message: keys, lastTransitionTime: '2027-01-01T03:00:00Z' }
 ";
         let shard = |index: u16, slots: &str, status: serde_json::Value| {
             let spec = json!({"shard": {"parent": "shop", "index": index, "slots": slots}});
@@ -265,6 +264,7 @@ shop-s0   Ready         pipeline-shop-s0-1   16380   0-16379
 shop-s1   FailingOver   none                 4       1,3,5,…
 
 BackedUp (StoreFull): full
+DataLost (Lost): keys
 shop-s1: no master
 ";
         assert_eq!(Overview::of(&parent, &shards).text(), expected);
