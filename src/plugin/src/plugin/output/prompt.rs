@@ -1,10 +1,8 @@
 //! Asks the user for confirmation. Without a terminal, a command fails unless `--yes` was passed.
 
-use std::io::{self, IsTerminal as _};
+use std::io::{self, IsTerminal as _, Write as _};
 
 use anyhow::{Context as _, ensure};
-
-use super::say;
 
 /// Asks whether to continue, unless `--yes` was passed. Other tasks keep running meanwhile.
 pub(crate) async fn agree(yes: bool) -> anyhow::Result<()> {
@@ -33,7 +31,7 @@ pub(crate) fn require_terminal(yes: bool) -> anyhow::Result<()> {
 }
 
 pub(crate) fn ask(question: &str) -> anyhow::Result<String> {
-    say(question)?;
+    write!(io::stderr(), "{question}").context("asking a question")?;
     let mut line = String::new();
     io::stdin()
         .read_line(&mut line)
