@@ -1,7 +1,7 @@
 //! The command `report`: writes a group's status, objects, events, logs and versions into one archive for a bug report.
 //!
 //! It collects what the user has the permission to read, and lists what is missing. Of Secrets it requests only the metadata, so
-//! their data never reaches this process. Objects and the logs of the group's pods pass through `redaction`.
+//! their data never reaches this process. Objects and logs pass through `redaction`.
 
 use std::{
     fs::{File, OpenOptions},
@@ -250,7 +250,7 @@ impl Report {
                     let lines = text
                         .split_inclusive('\n')
                         .filter(|line| speaks_of(line, &ours));
-                    self.add(file, lines.collect::<String>());
+                    self.add(file, redaction::sentence(&lines.collect::<String>()));
                 }
                 Err(error) => self.missing.push(format!("{file}: {}", describe(error))),
             }
