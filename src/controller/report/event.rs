@@ -19,7 +19,7 @@ use crate::{
 
 pub use pipeline_model::controller::event::{OF_STEPS, SWITCHOVER_REFUSED};
 
-/// The longest note that the API server accepts.
+/// The longest note in bytes. The API server refuses more than 1 KiB.
 const NOTE_MAX: usize = 1_000;
 
 /// The event for a completed step, if it matters to users.
@@ -223,7 +223,7 @@ fn find(status: &PipelineStatus, kind: ConditionType) -> Option<&Condition> {
 /// different note is published as a new event.
 #[must_use]
 pub fn event(type_: EventType, reason: &str, note: &str) -> Event {
-    let note: String = note.chars().take(NOTE_MAX).collect();
+    let note = note[..note.floor_char_boundary(NOTE_MAX)].to_owned();
     Event {
         type_,
         reason: reason.to_owned(),
