@@ -24,7 +24,7 @@ pub(super) fn resolve(pipeline: &Pipeline, problems: &mut Problems) -> Option<Ex
     let external = External {
         spec: spec.clone(),
         has_plaintext: tls.is_none_or(|tls| tls.plaintext == Plaintext::Allowed),
-        has_tls: tls.is_some(),
+        has_tls: pipeline.spec.has_tls_clients(),
         endpoints: Vec::new(),
     };
     if pipeline.spec.auth.is_none() {
