@@ -61,7 +61,7 @@ pub(super) async fn running(cluster: &Cluster, group: &Group) -> anyhow::Result<
 }
 
 async fn server(cluster: &Cluster, group: &Group, pod: &Pod, role: Role) -> anyhow::Result<Server> {
-    let has_tls = group.view().spec.tls.is_some();
+    let has_tls = group.view().spec.group_tls().is_some();
     let port = if has_tls { REDIS_TLS_PORT } else { REDIS_PORT };
     let mut server = Server::new(pod, port, role)?;
     if has_tls {
