@@ -208,7 +208,7 @@ impl Subject<'_> {
             // The objects are gone, or another client has removed the annotation.
             Some(fragment) => {
                 let effective = fragment.under(self.spec);
-                Record::for_new_group(effective.as_ref().unwrap_or(self.spec))
+                Record::for_running_group(effective.as_ref().unwrap_or(self.spec))
             }
             None if self.has_served || !holders.is_empty() => Record::default(),
             None => read(self.metadata).unwrap_or_else(|| Record::for_new_group(self.spec)),

@@ -1785,7 +1785,7 @@ spec:
               internalTls:
                 description: |-
                   TLS with a generated CA for the group's own traffic, while clients connect without it. The server image must be built with
-                  TLS. It has no effect beside `tls`, and a change triggers a rolling update. Defaults to `false`.
+                  TLS. It has no effect beside `tls`, and a change triggers a rolling update. Defaults to `true` in a new group.
                 nullable: true
                 type: boolean
               maintenance:
@@ -4032,7 +4032,7 @@ spec:
               tls:
                 description: |-
                   TLS for clients and all traffic within the group. With `{}` the operator runs a CA, in the
-                  Secret `pipeline-<NAME>-ca`, and renews the certificate. Defaults to no TLS.
+                  Secret `pipeline-<NAME>-ca`, and renews the certificate. By default, only `internalTls` applies.
                 nullable: true
                 properties:
                   clientAuth:

@@ -1796,7 +1796,7 @@ spec:
                   internalTls:
                     description: |-
                       TLS with a generated CA for the group's own traffic, while clients connect without it. The server image must be built with
-                      TLS. It has no effect beside `tls`, and a change triggers a rolling update. Defaults to `false`.
+                      TLS. It has no effect beside `tls`, and a change triggers a rolling update. Defaults to `true` in a new group.
                     nullable: true
                     type: boolean
                   maintenance:
@@ -4043,7 +4043,7 @@ spec:
                   tls:
                     description: |-
                       TLS for clients and all traffic within the group. With `{}` the operator runs a CA, in the
-                      Secret `pipeline-<NAME>-ca`, and renews the certificate. Defaults to no TLS.
+                      Secret `pipeline-<NAME>-ca`, and renews the certificate. By default, only `internalTls` applies.
                     nullable: true
                     properties:
                       clientAuth:
@@ -4522,7 +4522,7 @@ spec:
             ShardedPipeline, and restore a backup into it if this one has data
           rule: >-
             self.?spec.?template.?tls.hasValue() ||
-            self.?spec.?template.?internalTls.orValue(false) == oldSelf.?spec.?template.?internalTls.orValue(false)
+            self.?spec.?template.?internalTls.orValue(true) == oldSelf.?spec.?template.?internalTls.orValue(true)
         - fieldPath: .spec.template.shard
           message: is set by the operator; remove it
           rule: "!has(self.spec.template.shard)"

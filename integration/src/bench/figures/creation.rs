@@ -21,11 +21,11 @@ pub(super) async fn measure(cluster: &Cluster, samples: usize) -> Result<Table> 
     for (label, spec, storage) in [
         ("Default", json!({}), Some(&volumes)),
         (
-            "Internal TLS",
-            json!({ "internalTls": true }),
+            "No internal TLS",
+            json!({ "internalTls": false }),
             Some(&volumes),
         ),
-        ("No password, volume or limit", unprotected(), None),
+        ("No password, volume, limit or TLS", unprotected(), None),
     ] {
         let (mut ours, mut bare) = (Vec::new(), Vec::new());
         for _ in 0..samples {

@@ -23,10 +23,10 @@ pub(super) const NAME: &str = "demo";
 /// The node on which clients run.
 pub(super) const CLIENTS: &str = "node-1";
 
-/// A spec that declines the password, the volume and the memory limit.
+/// A spec that declines the password, the volume, the memory limit and internal TLS.
 pub(super) fn unprotected() -> Value {
     let resources = json!({ "requests": { "cpu": "50m", "memory": "64Mi" } });
-    json!({ "noPassword": true, "pipeline": { "storage": { "emptyDir": {} }, "resources": resources } })
+    json!({ "noPassword": true, "internalTls": false, "pipeline": { "storage": { "emptyDir": {} }, "resources": resources } })
 }
 
 #[derive(Clone, Copy, Debug)]

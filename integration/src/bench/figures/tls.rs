@@ -43,8 +43,8 @@ pub(super) async fn measure(cluster: &Cluster, samples: usize) -> Result<Table> 
     let mut columns = Vec::new();
     for (namespace, spec) in [
         ("unprotected", unprotected()),
+        ("plaintext", json!({ "internalTls": false })),
         ("defaults", json!({})),
-        ("internal", json!({ "internalTls": true })),
         ("tls", json!({ "tls": {} })),
         ("hostnames", hostnames),
     ] {
@@ -53,8 +53,8 @@ pub(super) async fn measure(cluster: &Cluster, samples: usize) -> Result<Table> 
     let mut table = Table::new(&[
         "Measure",
         "Unprotected",
+        "No internal TLS",
         "Default",
-        "Internal TLS",
         "TLS for clients",
         "Hostnames",
     ]);

@@ -1,4 +1,4 @@
-//! With internal TLS, a pod that has a member's IP address gets no password, whether the member's pod is still listed or deleted.
+//! A pod that has a member's IP address gets no password, whether the member's pod is still listed or deleted.
 
 use anyhow::{Context as _, Result, ensure};
 use integration::{
@@ -137,8 +137,7 @@ fn addresses_except(pods: &[PodView], excepted: &[&PodView]) -> Vec<String> {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_pod_at_a_members_address_receives_no_password() -> Result<()> {
     let bed = Bed::get().await?;
-    let spec = json!({ "internalTls": true });
-    let (group, master) = group(&bed, "reused-address", spec).await?;
+    let (group, master) = group(&bed, "reused-address", json!({})).await?;
     let (data, dukes) = (group.data().await?, group.dukes().await?);
     let operator = bed.leading_operator().await?.status;
     let operator = Vec::from_iter(operator.and_then(|it| it.pod_ip));

@@ -1,4 +1,5 @@
-//! The protections that a group gets unless its spec overrides them: a password, a volume with an AOF, a memory limit and fencing.
+//! The protections that a group gets unless its spec overrides them: a password, a volume with an AOF, a memory limit, fencing
+//! and internal TLS.
 //!
 //! The operator chooses them once, when it creates the group, and stores that [`Record`] with the group's data, so that a
 //! later operator's defaults do not change an existing group. The part that applies to the current spec is a [`Fragment`].
@@ -41,6 +42,8 @@ pub struct Record {
     /// Whether a group that was created as a cache gets a volume and an AOF once its eviction policy is no longer `allkeys-*`.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     persists_as_store: bool,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    internal_tls: bool,
 }
 
 /// The PVCs that a group has, or that its StatefulSet requests.
@@ -76,6 +79,16 @@ impl Record {
             append_only: !is_cache,
             fencing: true,
             persists_as_store: is_cache,
+            internal_tls: true,
+        }
+    }
+
+    /// Replaces the lost record of a running group. Its pods keep connecting to each other as the `effective` spec has them do.
+    #[must_use]
+    pub fn for_running_group(effective: &PipelineSpec) -> Self {
+        Self {
+            internal_tls: effective.group_tls().is_some(),
+            ..Self::for_new_group(effective)
         }
     }
 
@@ -97,6 +110,9 @@ impl Record {
         let (data, mut fragment) = (&spec.pipeline, Fragment::default());
         if self.password && spec.auth.is_none() && !spec.no_password {
             fragment.set("auth", json!({}));
+        }
+        if self.internal_tls && spec.tls.is_none() && spec.internal_tls.is_none() {
+            fragment.set("internalTls", json!(true));
         }
         if self.fencing && spec.durability.is_none() && data.replicas >= 2 {
             fragment.set("durability", json!(Durability::Bounded));
@@ -308,6 +324,9 @@ impl PipelineSpec {
     /// Opts out explicitly of each protection that this effective spec lacks, so that a new group created from it behaves the same.
     pub fn state_opt_outs(&mut self) {
         self.no_password = self.auth.is_none();
+        if self.group_tls().is_none() {
+            self.internal_tls = Some(false);
+        }
         let data = &mut self.pipeline;
         if data.volume_name().is_none() {
             let storage = data.storage.get_or_insert_default();

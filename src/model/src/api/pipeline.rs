@@ -125,7 +125,7 @@ pub struct PipelineSpec {
     pub default_user_permissions: String,
 
     /// TLS for clients and all traffic within the group. With `{}` the operator runs a CA, in the
-    /// Secret `pipeline-<NAME>-ca`, and renews the certificate. Defaults to no TLS.
+    /// Secret `pipeline-<NAME>-ca`, and renews the certificate. By default, only `internalTls` applies.
     #[serde(
         default,
         deserialize_with = "null_is_empty",
@@ -134,7 +134,7 @@ pub struct PipelineSpec {
     pub tls: Option<TlsSpec>,
 
     /// TLS with a generated CA for the group's own traffic, while clients connect without it. The server image must be built with
-    /// TLS. It has no effect beside `tls`, and a change triggers a rolling update. Defaults to `false`.
+    /// TLS. It has no effect beside `tls`, and a change triggers a rolling update. Defaults to `true` in a new group.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub internal_tls: Option<bool>,
 

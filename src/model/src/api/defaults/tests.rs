@@ -19,6 +19,7 @@ fn the_empty_spec_gets_every_protection() {
     let expected = json!({
         "auth": {},
         "durability": "Bounded",
+        "internalTls": true,
         "pipeline": {
             "config": { "appendonly": "yes" },
             "resources": { "limits": { "memory": "512Mi" }, "requests": { "cpu": "50m", "memory": "512Mi" } },
@@ -46,6 +47,8 @@ fn a_default_follows_what_the_spec_says() {
             None,
         ),
         (json!({ "durability": "Async" }), "/durability", None),
+        (json!({ "internalTls": false }), "/internalTls", None),
+        (json!({ "tls": {} }), "/internalTls", None),
         (
             data(json!({ "replicas": 2 })),
             "/durability",

@@ -80,10 +80,11 @@ pub fn tls_is_fixed(path: &str) -> Rule {
     fixed_tls("", path)
 }
 
-/// `internalTls` keeps its value in the template of a `ShardedPipeline`, unless `tls` overrides it.
+/// `internalTls` is neither declined nor accepted later in the template of a `ShardedPipeline`, unless `tls` overrides it. A rule
+/// cannot read the recorded defaults, so an older cluster that sets it is refused by its shards' own rule.
 pub(crate) fn internal_tls_is_fixed() -> Rule {
     let [new, old] =
-        ["self", "oldSelf"].map(|it| format!("{it}.?spec.?template.?internalTls.orValue(false)"));
+        ["self", "oldSelf"].map(|it| format!("{it}.?spec.?template.?internalTls.orValue(true)"));
     Rule::new(format!("self.?spec.?template.?tls.hasValue() || {new} == {old}"))
         .field_path(".spec.template.internalTls")
         .message(

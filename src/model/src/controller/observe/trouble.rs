@@ -15,8 +15,8 @@ const AGENT_LINE: &str = "{\"timestamp\":";
 /// The prefixes of the agent's diagnoses of files that the server cannot load.
 pub(super) const DIAGNOSES: [&str; 3] = ["DamagedData: ", "MissingModule: ", "UnreadableFormat: "];
 /// Replaces the log of a server that cannot use the TLS directives.
-const NO_TLS: &str = "the server was built without TLS; use an image with TLS, or remove spec.tls and \
-    spec.internalTls. In a running group, do that with the previous image";
+const NO_TLS: &str = "the server was built without TLS; use an image with TLS, or set spec.internalTls to false and remove any \
+    spec.tls. A group that has run before must return to its previous image until that change is complete";
 
 /// Why a pod is not ready, if the scheduler or the kubelet reports a reason.
 #[must_use]

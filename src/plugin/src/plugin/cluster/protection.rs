@@ -1,4 +1,4 @@
-//! Reports which protections a group has or lacks: password, volume, AOF, memory limit and fencing. Pure.
+//! Reports which protections a group has or lacks: password, volume, AOF, memory limit, fencing and internal TLS. Pure.
 
 use kube::ResourceExt as _;
 use serde::Serialize;
@@ -105,6 +105,15 @@ impl Protections {
                 risk: "a partitioned master acknowledges writes that are later discarded",
                 remedy: format!("Set {root}.durability to Bounded."),
             }),
+            spec.group_tls().is_none().then(|| Missing {
+                protection: "internal TLS",
+                risk: "a pod that reuses a member's IP address receives the group's internal passwords",
+                remedy: match root {
+                    "spec" => "Set spec.internalTls to true, which triggers a rolling update.",
+                    _ => "Restore a backup into a new ShardedPipeline with spec.template.internalTls set to true.",
+                }
+                .to_owned(),
+            }),
         ]
         .into_iter()
         .flatten()
@@ -179,6 +188,7 @@ pub(crate) mod tests {
         json!({ "defaults": {
             "auth": {},
             "durability": "Bounded",
+            "internalTls": true,
             "pipeline": {
                 "config": { "appendonly": "yes" },
                 "resources": { "requests": memory, "limits": memory },
@@ -217,18 +227,21 @@ pub(crate) mod tests {
     fn each_missing_protection_is_listed() {
         let claim = json!({ "spec": { "resources": { "requests": { "storage": "1Gi" } } } });
         for (spec, expected) in [
-            (json!({}), "password, volume, AOF, memory limit"),
             (
-                json!({ "pipeline": { "replicas": 2 } }),
-                "password, volume, AOF, memory limit, fencing",
+                json!({}),
+                "password, volume, AOF, memory limit, internal TLS",
             ),
             (
-                json!({ "auth": {}, "pipeline": { "replicas": 1, "customConfig": ["AppendOnly YES"] } }),
+                json!({ "pipeline": { "replicas": 2 } }),
+                "password, volume, AOF, memory limit, fencing, internal TLS",
+            ),
+            (
+                json!({ "auth": {}, "tls": {}, "pipeline": { "replicas": 1, "customConfig": ["AppendOnly YES"] } }),
                 "volume, memory limit",
             ),
             (
                 json!({ "durability": "AckedDurable", "pipeline": { "storage": { "persistentVolumeClaim": claim } } }),
-                "password, memory limit",
+                "password, memory limit, internal TLS",
             ),
         ] {
             let missing = read(&spec, &without_defaults()).unwrap().missing;
@@ -250,6 +263,7 @@ pub(crate) mod tests {
             "spec.template.pipeline.config.appendonly to \"yes\", and remove it from customConfig",
             "spec.template.pipeline.resources.limits.memory",
             "spec.template.durability to Bounded",
+            "a new ShardedPipeline with spec.template.internalTls",
         ] {
             assert!(advice.contains(remedy), "{advice}");
         }

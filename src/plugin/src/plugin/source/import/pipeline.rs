@@ -16,9 +16,10 @@ use crate::{
 
 const STATE: &str = "not copied, because it describes the state of the old Pipeline";
 /// The fields that defaults and opt-outs set.
-const PROTECTIONS: [&str; 7] = [
+const PROTECTIONS: [&str; 8] = [
     "auth",
     "durability",
+    "internalTls",
     "noPassword",
     "pipeline.config",
     "pipeline.resources",
