@@ -1,6 +1,7 @@
-//! Turns the spec and an observation into steps and a status. Pure.
+//! Turns the spec and an observation into steps and a status. Pure: it performs no I/O.
 //!
-//! `plan` decides the mode first, then runs the stages. Each stage asks what the mode allows and returns steps and verdicts.
+//! `plan` first decides the *mode* (serving, following a source, hibernating or halted, and whether paused), then runs the stages. Each
+//! stage checks what the mode allows, and returns *steps* (requests to send) and *verdicts* (values for the status conditions).
 //! A folder imports only from those before it: `step`, `input`, `config`, `pods`, `master`, `objects`, `update`, `backup`,
 //! `status`, `maintenance`. No folder imports from this file, `halt`, `route` or `settled`, which run the stages.
 

@@ -1,6 +1,7 @@
 //! The reduced plan for a *halted* group: its spec is invalid, its deletion is blocked, or its pods are too old to manage. Pure.
 //!
-//! The operator keeps such a group reachable, but applies no change from the spec.
+//! The operator applies no change from the spec, and refuses requests made with annotations. In the first two cases it keeps the group
+//! reachable: Services follow the master, and certificates are renewed. A group whose pods are too old gets only a status.
 
 use super::{
     Kept, Plan, RenderSlices, check,

@@ -1,5 +1,5 @@
 //! Decides which owned objects to write: those that are missing, have lost their owner, are rendered differently, or were changed
-//! externally. Pure.
+//! externally. It also deletes those that are no longer rendered, but no Secret other than a binding Secret. Pure.
 //!
 //! If another client keeps changing an object, the operator backs off and reports the conflict. It creates no workload whose pods
 //! would mount another owner's object in place of the group's own.

@@ -1,4 +1,7 @@
-//! Decides whether a standby operator routes clients to a new master. Pure.
+//! Plans the writes with which an operator replica that is not the leader routes clients to a new master. Pure.
+//!
+//! The leader may have been lost together with the old master. The other replica acts only on a master that a majority of the Dukes
+//! reports, and first gives the leader time to do the same.
 
 use std::time::Duration;
 

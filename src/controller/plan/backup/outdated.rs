@@ -1,4 +1,7 @@
-//! Reports a group that began with volumes older than its store, once a mover has found that. Pure.
+//! Reports in the condition `Restored` that a group started from volumes whose data is older than its backups. Pure.
+//!
+//! A backup Job or the archiver detects that. The report stays until one of them succeeds or the spec has no backups, because a pod that
+//! fails or restarts shows nothing about the store.
 
 use pipeline_mover_api::fork;
 

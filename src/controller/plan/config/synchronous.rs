@@ -1,5 +1,8 @@
 //! Turns the gate of `durability: Synchronous` on and off under load. Pure.
 //!
+//! The *gate* is a proxy in each data pod's agent that holds replies until enough replicas have confirmed the writes. It has its own
+//! ports, so the Services and the ports that the Dukes announce have to move to it and back.
+//!
 //! ```text
 //!  on:   open the gates (Holding) ─▶ move Services and announcements ─▶ disconnect direct clients (Exclusive)
 //!  off:  stop holding (Passing)   ─▶ move them back                  ─▶ close the gates

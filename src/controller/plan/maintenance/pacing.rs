@@ -1,5 +1,8 @@
 //! Decides which group may start its automatic update. Pure.
 //!
+//! Only a limited number of groups update at once, each holding a *slot*, and only one shard of a cluster does. The first group to get
+//! a new image or pod template updates alone. If that update fails, no other group starts it.
+//!
 //! The groups' statuses record which of them hold a slot. A slot that was just granted is in no status yet, so it is kept as a
 //! claim on the group's `resourceVersion`. The status write is conditional on that version: once the cache shows another one, the
 //! write has either succeeded or never will.

@@ -3,6 +3,7 @@
 //! | The named pod | Action |
 //! |---|---|
 //! | is not a data pod of the group, or is to be scaled away | refuse |
+//! | is any other data pod, while the master is down and `automaticFailover` is false | ask a Duke for a failover first |
 //! | is master | answer that the request is fulfilled |
 //! | is in sync, and the master responds | ask a Duke for the switchover |
 //! | cannot take over yet | wait for up to 30 seconds in total, then refuse |

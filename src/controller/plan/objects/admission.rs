@@ -2,6 +2,9 @@
 //!
 //! A Deployment removes a pod as soon as its template changes, and a StatefulSet recreates any lost pod from its template.
 //! The rest of the workload is still written, because a scale-down may be what frees the quota.
+//!
+//! A quota does not hold back the data pods' template if the new pods need no more of it, or if a pod is broken: the template may free the
+//! quota or repair the pod. The rolling update still checks each healthy pod's replacement.
 
 use k8s_openapi::api::apps::v1::StatefulSet;
 

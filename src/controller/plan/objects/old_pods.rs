@@ -2,6 +2,8 @@
 //!
 //! Kubernetes cannot create a pod while an old pod has its name. It retries with a back-off that
 //! soon reaches minutes, and the old pod's deletion does not trigger a retry.
+//!
+//! The wait lasts two minutes at most, because a pod on a lost node never finishes terminating.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Pins pod templates, so that an operator upgrade restarts no pod. Pure.
+//! Pins pod templates, so that an operator upgrade restarts no pod unless an automatic update (`autoUpdate`) renews them. Pure.
 //!
 //! A new operator version may render pods differently, for example with other default images or probes. Each StatefulSet and
 //! Deployment therefore carries two annotations: the template that was rendered for it, and a hash of the spec fields behind that

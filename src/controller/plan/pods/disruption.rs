@@ -1,14 +1,18 @@
 //! Decides whether a data pod may be removed now. Pure.
 //!
 //! Rolling updates, the replacement of stuck pods, scale-downs and the PDB all depend on these checks, so that none of them gives
-//! up the last or newest copy of the data. A pod may go if all of these hold:
+//! up the last or newest copy of the data. As a rule, a pod may go if all of these hold:
 //!
+//! - It is not the master. A switchover has to move that role first.
 //! - Every remaining pod exists, is known to the Dukes, and is in sync.
 //! - The master responds, a majority of the Dukes names it, and no failover is running.
 //! - No other pod is down or terminating, so only one pod is away at a time.
 //!
-//! The checks use only the current observation. A pod whose server never ran has nothing to lose. Any other pod may hold data, in
-//! memory or in its data directory, whatever state it is in now.
+//! Fewer checks apply to a pod whose removal costs no copy, such as a stopped one whose PVC stays. A group's only pod may be replaced if
+//! it is empty or saves its data to its volume.
+//!
+//! The checks use only the current observation. A pod whose server never ran has nothing to lose, unless its volume goes with it. Any
+//! other pod may hold data, in memory or in its data directory, whatever state it is in now.
 
 use std::slice;
 

@@ -1,4 +1,7 @@
-//! What an automatic update that has started means for the rolling update, and whether it has failed. Pure.
+//! Detects that a running automatic update has failed: a new pod has crashed, or no pod was replaced for too long. Pure.
+//!
+//! After the crash of a new data pod, the rolling update replaces no further healthy one. This module also decides when the update
+//! replaces the pinned pod templates with the rendered ones.
 
 use jiff::SignedDuration;
 

@@ -1,4 +1,6 @@
-//! Plans the dry runs that precede the replacement of healthy pods. Pure.
+//! Checks with a dry run that Kubernetes would admit a pod's replacement, before a healthy pod is removed. Pure.
+//!
+//! Otherwise a quota or an admission policy could reject the new pod when the old one is already gone.
 
 use k8s_openapi::{
     api::{

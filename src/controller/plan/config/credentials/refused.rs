@@ -1,4 +1,6 @@
-//! The warning that clients do not know the generated password, as when a manifest without `auth` meets clients without one. Pure.
+//! Warns when a master with a generated password keeps refusing logins and has served no client. Pure.
+//!
+//! This typically happens when the manifest omits `auth`, so that the operator generates a password, and the clients send none.
 
 use std::collections::BTreeMap;
 

@@ -1,8 +1,8 @@
-//! The counts of a `Synchronous` group, and which data pods the Dukes may list under them. Pure.
+//! Computes the two counts of a group with `durability: Synchronous`, and which data pods the Dukes may list under them. Pure.
 //!
-//! A released write is on the master and `confirmations` replicas, and an election needs `witnesses` servers. The two sets overlap
-//! as long as the Dukes list no more pods than the two counts add up to. So the counts rise first, the gate and all Dukes report
-//! them, and only then is one more pod listed. They fall after a pod has left the status.
+//! The master's *gate*, a proxy in its agent, acknowledges a write only once `confirmations` replicas have it. An election has to hear
+//! from `witnesses` servers. One of those has the write as long as the Dukes list no more pods than the two counts add up to. So the
+//! counts rise first, the gate and all Dukes report them, and only then is one more pod listed. They fall after a pod has left the status.
 
 use duke_core::settings::{CONFIRMATIONS, WITNESSES};
 

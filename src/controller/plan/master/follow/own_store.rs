@@ -1,4 +1,7 @@
-//! What the store of `spec.backup` means for a group without data: it restores from there, or holds an outdated `bootstrap`. Pure.
+//! Decides how a group without data uses its own backup store, that of `spec.backup`. Pure.
+//!
+//! With `restoreWhenEmpty`, the group restores from that store instead of starting empty. Otherwise, a restore from `spec.bootstrap`
+//! waits for a user if the store has newer data of this Pipeline, so that a recreated group does not return to outdated data unnoticed.
 
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;

@@ -1,4 +1,6 @@
-//! Judges a restore by the mover's status and the servers' own reports. Pure.
+//! Reports the progress of a restore, and decides when it is complete, from the restore pod's status and the servers' reports. Pure.
+//!
+//! Every server must have reached the end of the restored data, so that no failover can select a partial copy.
 
 use pipeline_mover_api::restore::Status;
 

@@ -1,7 +1,8 @@
-//! What differs for a standby that is a shard. Pure.
+//! Adds the rules for a standby that is a shard to those in `standby`. Pure.
 //!
-//! It reports the source's slot map, copies only through a link that has its slots, and waits for the other shards before a
-//! promotion. Once it may promote, it checks the fence again, so an outdated status cannot cost a write.
+//! The shard reports the source's slot map, copies only once its link (the mover pod that relays the source) has the shard's slots, and
+//! waits for the other shards before a promotion. Once it may promote, it checks again that the source is fenced against writes, so an
+//! outdated status cannot cost a write.
 
 use pipeline_mover_api::{
     cluster::Report,

@@ -1,4 +1,8 @@
-//! Judges a standby by the link's status and the servers' own reports. Pure.
+//! Reports the state of a standby, and decides when it may be promoted. Pure.
+//!
+//! The evidence comes from the servers and from the *link*, the mover pod through which they replicate from the source. With
+//! `promote: WhenFenced`, the source must have stopped accepting writes and a server must have its last one, so that no write is lost.
+//! `Force` waits for neither.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use pipeline_mover_api::{

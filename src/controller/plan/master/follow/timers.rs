@@ -1,4 +1,7 @@
-//! Two timers of the servers that a standby changes temporarily. Pure.
+//! Temporarily changes two timers on a standby's servers, unless the spec sets them. Pure.
+//!
+//! While the standby follows, `repl-ping-replica-period` is longer, so that an idle source is not taken for a lost one. During a shard's
+//! promotion, `cluster-node-timeout` is shorter, so that the new master stops replying `CLUSTERDOWN` sooner.
 //!
 //! Each temporary value is recognisable, so it is reverted without any record, also after `spec.standby` was removed.
 

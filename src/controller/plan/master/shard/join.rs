@@ -1,6 +1,9 @@
-//! Keeps a shard that has a master in its cluster: the Dukes' slots, and which nodes servers meet and forget. Pure.
+//! Keeps a shard connected to the rest of its Redis Cluster. Pure.
 //!
-//! Every rule compares views and remembers no progress, so an interrupted bootstrap completes by itself.
+//! It sends the shard's slots to the Dukes. Once the shard has a master, it introduces its servers to the other masters
+//! (`CLUSTER MEET`), and removes the node IDs of servers that no longer exist (`CLUSTER FORGET`).
+//!
+//! Every rule compares the servers' current views of the cluster and records no progress, so an interrupted bootstrap completes by itself.
 
 use std::{collections::BTreeSet, time::Duration};
 

@@ -3,6 +3,8 @@
 //! Until then a server lists only its own slots, or lacks the others' hostnames, and some clients keep such a map for good.
 //! A starting shard therefore has no role labels, which its Services select. The labels are also the record that it has
 //! started, so neither a failover nor the loss of another shard takes it out of its Services again.
+//!
+//! The wait ends a minute after all shards have loaded their data, so that a missing shard cannot keep this one's keys unavailable.
 
 use std::time::Duration;
 

@@ -3,6 +3,9 @@
 //! A resize that does not fit waits for ever, and autoscalers add nodes only for pods that cannot be scheduled. If one pod
 //! alone lacks the new size, growth records that size anyway, and the rolling update replaces the pod. The others then get
 //! the larger `maxmemory` even if the replacement finds no node. With several such pods that gain is uncertain, so the user decides.
+//!
+//! The replacement needs three or more data pods, all Ready, so that the master keeps a replica. A resize that may still succeed gets five
+//! minutes first.
 
 use jiff::SignedDuration;
 

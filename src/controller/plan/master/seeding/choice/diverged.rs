@@ -1,4 +1,4 @@
-//! Excludes replicas from a bootstrap if they have failed to apply replicated commands. Pure.
+//! Excludes a replica from a bootstrap if it has failed to apply replicated commands and another server has those writes. Pure.
 
 use crate::controller::plan::{
     master::seeding::evidence::{Candidate, Provenance},
