@@ -1,4 +1,5 @@
-//! Names and labels of the pods that run `pipeline-mover`.
+//! Names and labels of the pods that run `pipeline-mover`, the program that takes backups, archives writes, restores data and
+//! links a standby to its source.
 
 #![expect(missing_docs, reason = "the remaining names explain themselves")]
 

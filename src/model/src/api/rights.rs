@@ -1,6 +1,7 @@
 //! The ACL restrictions that apply to every application user, and the syntax of the rules that a spec may contain. No I/O.
 //!
-//! Servers apply rules from left to right, so the restrictions are appended after a user's grants and always override them.
+//! Servers apply rules from left to right, so the restrictions are appended after a user's grants and override them. Only the
+//! operator's own exceptions follow, such as the commands for replication, for cluster clients and for `allowConfigGet`.
 
 pub use self::confinement::with_listings;
 pub(crate) use self::confinement::{confined, lists_keys};

@@ -1,6 +1,6 @@
 //! The CEL validation rules with which the API server checks a Pipeline.
 //!
-//! Every message names the field and the remedy. The operator repeats these checks, and adds others, when it resolves a
+//! Every message names the field and the remedy. The operator repeats most of these checks, and adds others, when it resolves a
 //! spec, because an object may have been stored before a rule existed.
 
 use kube::core::{Message, Rule};

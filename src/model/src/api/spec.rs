@@ -1,8 +1,8 @@
 //! The types that make up a Pipeline's spec.
 //!
-//! Every field has a default, so `spec: {}` is a complete Pipeline. Defaults that may change with the operator's version,
-//! such as images and resources, are not in the schema, because the API server would persist them in stored objects.
-//! Validation rules for a single field are attached to that field and defined in [`rule`](super::rule).
+//! Every field has a default, so `spec: {}` is a complete Pipeline. Defaults that may change with the operator's version, such as
+//! images and resources, are not in the schema, because the API server would persist them in stored objects. Validation rules for
+//! a single field are attached to that field, and defined in [`rule`](super::rule) or next to its type.
 
 use k8s_openapi::api::core::v1::{EnvVar, ResourceRequirements};
 use schemars::JsonSchema;

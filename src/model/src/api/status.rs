@@ -1,7 +1,8 @@
 //! The status that the operator reports for a Pipeline.
 //!
-//! The status records observations, not instructions to the operator. The exception is [`PipelineStatus::seed_generation`],
-//! which is incremented before a bootstrap so that only one of two concurrent operators can perform it.
+//! Most fields record observations. Some are state that later reconciles act on, such as the last master, the stage of a restore
+//! or standby, automatic updates and the announced hostnames. [`PipelineStatus::seed_generation`] is incremented before a
+//! bootstrap so that only one of two concurrent operators can perform it.
 
 use std::time::Duration;
 

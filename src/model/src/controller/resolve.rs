@@ -1,7 +1,7 @@
 //! Validates a Pipeline's spec and converts it to [`Resolved`], with defaults applied and text fields parsed. No I/O.
 //!
-//! It repeats the API server's checks and adds others, because a stored object may predate a rule. It reports all problems
-//! of a spec at once, each with its field and its remedy.
+//! It repeats most of the API server's checks and adds others, because a stored object may predate a rule. It reports all
+//! problems of a spec at once, each with its field and its remedy.
 
 use std::{collections::BTreeMap, fmt};
 

@@ -1,4 +1,4 @@
-//! The only decoder of each kind. Pure.
+//! Decodes Kubernetes objects from JSON, with one function per type to keep builds small. No I/O.
 //!
 //! serde compiles the visitors of a type and of all its fields again for each deserialiser, in each crate that uses it. The
 //! functions here are not generic, so they are compiled once. Use them in place of `from_value` and `from_str`.

@@ -1,8 +1,9 @@
 //! Decides whether an existing object with one of a Pipeline's names belongs to that Pipeline. No I/O.
 //!
-//! An object belongs to the Pipeline if it has an owner reference to it. An object with the Pipeline's labels and no
-//! controller has lost that reference, because the Pipeline was deleted with `--cascade=orphan` or the object was restored
-//! from a backup. The operator adopts it with its content. Any other object is foreign, and the operator never writes it.
+//! An object belongs to the Pipeline if it has an owner reference to it. An object with the Pipeline's labels and no controller
+//! has lost that reference, because the Pipeline was deleted with `--cascade=orphan` or the object was restored from a backup.
+//! The operator adopts it with its content, as it does an object whose controller is an earlier Pipeline of the same name. Any
+//! other object is foreign, and the operator never writes it.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, OwnerReference};
 

@@ -1,4 +1,8 @@
-//! The operator's commands to one Duke: `DUKE STATUS`, `ROSTER`, `NODES`, `EXTERNAL`, `SEED`, `HANDOVER` and `SENTINEL SET`.
+//! The operator's queries and commands to one Duke, the sentinel that monitors the master and performs failovers.
+//!
+//! `DUKE STATUS` reads its state. `DUKE ROSTER`, `NODES` and `EXTERNAL` send it the lists of Dukes, data servers and external
+//! addresses. `DUKE SEED` bootstraps its election state, `DUKE HANDOVER` requests a switchover, and `SENTINEL SET` changes a
+//! setting.
 //!
 //! The status parser skips unknown keys, because a newer Duke may report more. It is strict where a misreading could change
 //! the master: a master, member or server address that does not parse is an error.

@@ -1,7 +1,8 @@
-//! Subscribes to the Dukes' events and triggers a reconcile for each.
+//! Subscribes to the Dukes' events about master changes, reboots and failures, and triggers reconciles.
 //!
-//! One task per Pipeline holds one subscription per Duke. An event is only a trigger: its content is ignored, and the
-//! reconcile queries the Dukes itself. Lost connections are retried with back-off. Events missed in between do no harm,
+//! One task per Pipeline holds one subscription per Duke. An event is only a trigger: the handler learns only whether the master
+//! changed, and the reconcile queries the Dukes itself. `+sdown` is held back briefly and merged with the next event, so that a
+//! reconcile does not compete with the failover. Lost connections are retried with back-off. Events missed in between do no harm,
 //! because each new subscription also triggers a reconcile.
 
 use std::{

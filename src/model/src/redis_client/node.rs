@@ -1,8 +1,8 @@
 //! The operator's queries and commands to one data server (Redis or Valkey).
 //!
-//! The Dukes normally decide all roles. The operator changes one only when they cannot: [`promote`] bootstraps a group in
-//! which no majority of Dukes has election state, and [`replicate()`] serves restores and standbys. Both check the server
-//! first, and leave it alone if it has changed since the decision.
+//! The Dukes normally decide all roles. The operator changes one only when they cannot: [`promote`] bootstraps a group in which
+//! no majority of Dukes has election state, `shard::take_over` does that for a shard, and [`replicate()`] serves restores and
+//! standbys. All three check the server first, and leave it alone if it has changed since the decision.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -1,8 +1,11 @@
 //! Renders the disruption budgets, which allow the eviction of at most one data pod and one Duke at a time.
 //!
-//! A data pod is Ready only when it is in sync, so draining nodes one after another waits for replication. The operator
-//! also closes a budget completely while no pod of its kind may be lost. An unready pod can be evicted only while the
-//! budget is met, which is Kubernetes' default, because a pod that is out of sync may still have data that the others lack.
+//! A data pod is Ready only when it is in sync, so draining nodes one after another waits for replication. The operator also
+//! closes a budget completely while no pod of its kind may be lost. An unready pod can be evicted only while the budget is met,
+//! which is Kubernetes' default, because a pod that is out of sync may still have data that the others lack.
+//!
+//! A group without Dukes is the exception, because that default would never evict its only pod while it is unready. Its budget
+//! allows that eviction, unless the budget is closed and the data would not survive.
 
 use k8s_openapi::{
     api::policy::v1::{PodDisruptionBudget, PodDisruptionBudgetSpec},

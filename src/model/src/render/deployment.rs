@@ -1,7 +1,8 @@
 //! Renders the Dukes' Deployment.
 //!
 //! A rolling update never runs more Dukes than desired, and at most one fewer. A new Duke becomes Ready only after it has
-//! recovered its election state from a majority, so the update cannot outrun that recovery.
+//! recovered its election state from a majority, so the update cannot outrun that recovery. While no Duke has election state, all
+//! may be replaced at once, because an update of one at a time would stall.
 
 use k8s_openapi::{
     api::{

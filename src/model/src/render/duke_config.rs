@@ -1,7 +1,7 @@
 //! Renders the Dukes' configuration file and its ConfigMap.
 //!
-//! The file does not list the group's members: the operator sends the Dukes and data servers as commands. Its settings can
-//! also be applied at runtime, so a change of the file restarts no pod.
+//! The file does not list the group's members: the operator sends each running Duke the addresses of the Dukes and data servers
+//! in commands. Its settings can also be applied at runtime, so a change of the file restarts no pod.
 
 use std::collections::BTreeMap;
 

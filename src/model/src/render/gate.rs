@@ -1,7 +1,9 @@
 //! Routes clients through the gate of `durability: Synchronous`, by modifying the objects rendered for the other classes.
 //!
-//! Only the target ports of Services change. Service ports and pod templates stay the same, so clients keep their address
-//! and no pod restarts.
+//! The gate is a proxy in each data pod's agent that holds replies until replicas confirm the writes. This module adds its file
+//! to the data ConfigMap, points the Services' target ports at it, opens its ports in the network policy, and adds Service ports
+//! that bypass it for backups. Existing Service ports and the pod templates stay the same, so clients keep their address and the
+//! rerouting restarts no pod.
 
 use k8s_openapi::{
     api::{

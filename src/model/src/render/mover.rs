@@ -1,5 +1,5 @@
-//! Renders the pods that run `pipeline-mover`. They get no API token, and none of the group's passwords except the
-//! replication password.
+//! Renders the pods that run `pipeline-mover` for backups, the archive, restores and standbys. They get no API token, and none of
+//! the group's passwords except the replication password.
 
 use std::collections::BTreeMap;
 

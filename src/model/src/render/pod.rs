@@ -1,6 +1,7 @@
-//! Building blocks shared by data pods and Duke pods: security context, placement, probes and volumes.
+//! Building blocks shared by data pods, Duke pods and mover pods: security context, placement, probes and volumes.
 //!
-//! Every pod passes the restricted Pod Security Standard, has a read-only root file system and mounts no API token.
+//! Unless the user's `podTemplate` overrides these settings, every pod passes the restricted Pod Security Standard, has a
+//! read-only root file system and mounts no API token.
 
 use std::collections::BTreeMap;
 

@@ -1,11 +1,12 @@
 //! Renders the data servers' configuration files and the ConfigMap that holds them.
 //!
-//! Every server starts as a replica of a closed loopback port until a Duke assigns its role, so a server that restarts
-//! empty can never be mistaken for the master.
+//! Every server starts as a replica of a closed loopback port until a Duke assigns its role, so a server that restarts empty can
+//! never be mistaken for the master. A server in Cluster mode cannot start with `replicaof`, so a shard's file has the cluster
+//! directives in its place.
 //!
-//! Each pod has its own key in the ConfigMap, which includes one of two configurations: the proven one, with which servers
-//! are known to start, or a changed candidate that a single pod tries first. Each configuration contains a name derived
-//! from its startup-only directives, so the operator can ask a running server which one it started with.
+//! Each pod has its own key in the ConfigMap, with an `include` of one of two configurations: the proven one, with which servers
+//! are known to start, or a changed candidate that a single pod tries first. Each configuration contains a name derived from its
+//! startup-only directives, so the operator can ask a running server which one it started with.
 
 use std::collections::{BTreeMap, BTreeSet};
 

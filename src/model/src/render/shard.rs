@@ -1,4 +1,5 @@
-//! Everything that is rendered differently for a shard, whose servers run in Cluster mode.
+//! The parts that a shard needs because its servers run in Cluster mode: directives, files for the agent, pod settings, network
+//! policy rules and ACL rules.
 //!
 //! Functions that take [`Resolved`] change nothing for a Pipeline that is not a shard.
 

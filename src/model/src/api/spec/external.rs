@@ -1,4 +1,7 @@
-//! Access from outside the cluster.
+//! `spec.networking.external`: the Services for clients outside the cluster, and the CEL rules that protect them.
+//!
+//! External access requires a password, `sourceRanges`, and either TLS or `allowPlaintext`. An object that was already exposed
+//! without one of the last two stays valid.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,6 @@
 //! Validates `spec.bootstrap`, `spec.standby` and `spec.readOnly`, and decides where an empty group gets its data.
+//!
+//! It also implements `readOnly`, by setting `min-replicas-to-write` so high that the master rejects every write.
 
 use std::net::SocketAddr;
 

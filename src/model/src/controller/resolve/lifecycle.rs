@@ -1,4 +1,7 @@
 //! Resolves pausing, hibernation, automatic failover, and how changes are applied to pods and volumes.
+//!
+//! It also keeps the live pod template when only the volume size changes, or when the spec declares the `emptyDir` volume that
+//! the pods already have. After an operator upgrade, a newly rendered template could differ and restart the pods.
 
 use k8s_openapi::api::{apps::v1::StatefulSet, core::v1::EmptyDirVolumeSource};
 use kube::ResourceExt as _;

@@ -1,8 +1,8 @@
 //! Hashes the user's pod settings, to decide whether a pod template is still current for the spec.
 //!
-//! A template is rendered again only when the user's pod settings change, never because another operator version would
-//! render it differently. The hashes therefore cover only the spec and the group's recorded defaults. They exclude
-//! everything that is applied without a new template: pod counts, live directives and the Dukes' runtime settings.
+//! A template is rendered again only when the user's pod settings change, never because another operator version would render it
+//! differently. The hashes therefore cover only the spec, the group's recorded defaults and the user's restart request. They
+//! exclude everything that is applied without a new template: pod counts, live directives and the Dukes' runtime settings.
 //!
 //! A new spec field must be omitted from the JSON while it is unset. Otherwise every hash changes, and an operator upgrade
 //! restarts the pods of every Pipeline.

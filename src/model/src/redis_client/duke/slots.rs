@@ -1,4 +1,4 @@
-//! The slots of a shard's Dukes: `DUKE SLOTS`, and the fields of `DUKE STATUS` in Cluster mode.
+//! Sends a shard's hash slots to one of its Dukes with `DUKE SLOTS`, and reads the Cluster mode fields of `DUKE STATUS`.
 
 use redis::cmd;
 

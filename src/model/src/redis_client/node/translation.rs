@@ -1,4 +1,7 @@
-//! Removes the function library that the translation from Redis installs in a Valkey standby.
+//! Deletes a leftover function library from a Valkey standby that is promoted.
+//!
+//! While a Valkey standby follows a Redis source, its link pod translates the replication stream and adds this library to the
+//! data.
 
 use pipeline_mover_api::link::TRANSLATION_LIBRARY;
 use redis::cmd;

@@ -1,6 +1,7 @@
-//! The `hostnames` of additional Services: the names of a former deployment's pods, as aliases of the group's own Services.
+//! Renders the EndpointSlice behind the `hostnames` of an additional Service, which is headless.
 //!
-//! They resolve to a cluster IP, so a failover changes no DNS record.
+//! After a migration, clients can thus keep using the DNS names of the former deployment's pods. The names resolve to the cluster
+//! IP of one of the group's own Services, so a failover changes no DNS record.
 
 use std::{collections::BTreeSet, net::IpAddr};
 
