@@ -1,12 +1,13 @@
-//! The `archive` subcommand: follows a replica and appends its replication stream to the store.
+//! The `archive` subcommand: follows a replica, or the master if necessary, and appends its replication stream to the store in
+//! numbered pieces called segments.
 //!
 //! A short queue connects the receiver to the writer. When the store cannot keep up, the receiver disconnects, so that the
 //! replica buffers nothing for it, and later resumes from the replica's backlog.
 //!
-//! When a Pipeline or its namespace is deleted, the archiver receives SIGTERM together with the servers, and the master
-//! accepts writes for a few more seconds. After SIGTERM the archiver therefore continues until the servers are gone,
-//! another archiver has taken over, or a replica has stayed healthy for [`LINGER`]. This also applies to an archiver that
-//! has not followed a server yet, as just after a restore.
+//! When a Pipeline or its namespace is deleted, the archiver receives SIGTERM together with the servers, and the master accepts
+//! writes for a few more seconds. If the master's Service is configured, the archiver therefore continues after SIGTERM until the
+//! servers are gone, another archiver has taken over, or [`LINGER`] has passed and it is following a replica, which shows that
+//! the group keeps running. This also applies to an archiver that has not followed a server yet, as just after a restore.
 
 mod choice;
 mod cutter;

@@ -1,7 +1,11 @@
 //! Holds: backups that are exempt from retention because data was lost after them, until a user releases them.
 //!
-//! A hold is recorded under `holds/`, because the later backup that showed the loss expires. A release is recorded in the
-//! held backup's folder, so that the same loss is not detected again.
+//! The number of holds is limited, because some groups lose keys all the time. Beyond `HELD_MAX`, those for the smallest losses
+//! are released automatically, but never the oldest or the newest. A shard also holds the backup that matches another shard's
+//! hold, because a restore needs a backup of every shard.
+//!
+//! A hold is recorded under `holds/`, because the later backup that showed the loss expires. A release is recorded in the held
+//! backup's folder, so that the same loss is not detected again.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;

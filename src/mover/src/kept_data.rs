@@ -1,6 +1,7 @@
 //! Checks whether the data that a new Pipeline found on its volumes is as recent as the newest state in its store.
 //!
-//! If the store has later writes, the Pipeline must back up to a fork, so that its backups do not replace newer ones.
+//! If the store has or may have later writes, the Pipeline must back up to a fork, a separate folder in the store, so that its
+//! backups do not replace newer ones.
 
 use std::collections::BTreeSet;
 

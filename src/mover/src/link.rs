@@ -1,7 +1,9 @@
-//! `pipeline-mover link`: relays a source's replication stream to the servers of a standby.
+//! `pipeline-mover link`: relays the replication stream of a source, which is another group or server, to the servers of a
+//! standby Pipeline.
 //!
-//! The link holds no data. It monitors the source's master, and gives each server its own connection to a replica of the
-//! source, which hides the standby from the source's Sentinels. The submodules `state`, `guard` and `checks` do no I/O.
+//! The link holds no data. It monitors the source's master, and gives each server its own connection to a replica of the source,
+//! which hides the standby from the source's Sentinels. If the source has no usable replica, it connects to the master instead.
+//! The submodules `state`, `guard` and `checks` do no I/O.
 
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

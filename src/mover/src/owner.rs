@@ -1,7 +1,8 @@
 //! Records which Pipeline owns a store's prefix, so that two Pipelines never write to and prune the same one.
 //!
-//! A recreated Pipeline with the same namespace and name, the heir, may take the prefix over once the former owner has
-//! stopped writing. Former owners, and heirs that started with outdated volumes, must write to a fork instead.
+//! A recreated Pipeline with the same namespace and name, the heir, may take the prefix over once the former owner has stopped
+//! writing. Former owners, and heirs whose volumes had older data than the store, must instead write to a fork: a separate folder
+//! below the prefix.
 
 use std::collections::BTreeSet;
 

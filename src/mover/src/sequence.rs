@@ -1,7 +1,8 @@
-//! Finds, reads and deletes the numbered segments under `stream/`.
+//! Finds, reads and deletes the archive's segments: the numbered pieces of the replication stream under `stream/`.
 //!
-//! A week has 600,000 of them, so nothing here lists or reads them all. Each header summarises its run and points to the
-//! previous flush, and a binary search finds a time or an offset.
+//! At one segment a second, a week has 600,000 of them, so nothing here lists or reads them all. Each header summarises its run
+//! (the unbroken series of segments that it belongs to) and points to the previous segment with a flush command, and a binary
+//! search finds a time or an offset.
 
 use std::ops::RangeInclusive;
 

@@ -1,7 +1,7 @@
 //! Reverts the keys that were written during a period to their earlier state, in the running group, for `kubectl pipeline undo`.
 //!
-//! A scratch server holds the earlier state, and the replication stream shows which keys were written when. No later write is
-//! lost, because each batch runs in this order:
+//! A scratch server holds the earlier state, and the replication stream shows which keys were written when. Unless the user
+//! passes `--overwrite`, no write after the period is lost, because each batch runs in this order:
 //!
 //! 1. `WATCH` its keys, and read the master's offset.
 //! 2. Follow the stream to that offset, and skip the keys that it wrote. Keys between which data has moved form a unit, and

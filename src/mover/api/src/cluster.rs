@@ -1,4 +1,6 @@
-//! What the link of one shard adds to its configuration and status, and the report of `pipeline-mover fence`.
+//! The additional configuration and status of `pipeline-mover link` for one shard of a standby in Cluster mode.
+//!
+//! It also defines the report of `pipeline-mover fence`, which makes a standby's source reject writes, sharded or not.
 
 use serde::{Deserialize, Serialize};
 

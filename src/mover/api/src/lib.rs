@@ -1,6 +1,7 @@
 //! The configuration and reports that the operator and `pipeline-mover` exchange.
 //!
-//! Each subcommand reads its configuration as JSON from the variable [`CONFIG_ENV`]. The configuration holds no secrets,
+//! `backup`, `archive`, `restore` and `list` read their configuration as JSON from the variable [`CONFIG_ENV`]. `link`, `fence`
+//! and `logins` read it from a file, and `serve` receives a request from the kubectl plugin. The configuration holds no secrets,
 //! only the paths of mounted files. Readers ignore unknown fields, because a pod can outlive an operator upgrade.
 
 pub mod archive;

@@ -1,7 +1,9 @@
 //! The settings that a Pipeline's servers publish for standbys, whose user may not run `CONFIG GET`.
 //!
-//! `INFO` does not show the write fence, and a server has no other place for text that is neither replicated nor writable by
-//! applications. So the operator creates a disabled ACL user for each setting, and the link reads the names with `ACL USERS`.
+//! Before a promotion, a standby must verify the write fence: a `min-replicas-to-write` so high that its source rejects all
+//! writes. `INFO` does not show that setting, and a server has no other place for text that is neither replicated nor writable by
+//! applications. So the operator creates a disabled ACL user for each setting, and `pipeline-mover link` reads the names with
+//! `ACL USERS`.
 
 /// What a link needs to know of its source's configuration.
 pub const SETTINGS: [&str; 6] = [

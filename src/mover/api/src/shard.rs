@@ -1,4 +1,6 @@
-//! Backups of a sharded Pipeline. Each shard writes to its own folder below one prefix.
+//! The store layout of a sharded Pipeline, and the settings for restoring one shard.
+//!
+//! Each shard writes to its own folder (`s0`, `s1` and so on) below a common prefix.
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};

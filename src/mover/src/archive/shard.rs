@@ -1,8 +1,9 @@
 //! Keeps slot migrations out of a shard's archive.
 //!
-//! Replaying part of a migration loses keys, or leaves some in the wrong shard. The archive therefore stops before a
-//! migration begins, and resumes after it with a gap. Most migrations are visible in the stream. In Valkey, the source's
-//! stream shows only deletions, so the master must also confirm its slots before each segment is stored.
+//! Replaying part of a migration loses keys, or leaves some in the wrong shard. The archive therefore stops before a migration
+//! begins, and resumes after it with a gap. Most migrations are visible in the stream. In Valkey, the source's stream shows only
+//! deletions, so the archiver also checks the shard's slots before it stores each segment. It asks the master, or else a replica.
+//! If neither responds, it relies on the stream alone.
 
 use std::time::Duration;
 

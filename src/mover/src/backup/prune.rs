@@ -1,9 +1,11 @@
-//! Applies the retention window: keeps the newest backup from before the window, and all backups and segments after it.
+//! Deletes expired backups and archive segments. It keeps the newest backup from before the retention window, and all backups and
+//! segments after it, so that the whole window stays recoverable.
 //!
-//! A former owner of the store may still exist in another cluster. Its backups therefore also stay for its own window, and
-//! its last one stays indefinitely.
+//! A former owner of the store may still exist in another cluster. Its backups therefore also stay for its own window. The last
+//! backup of each of the three most recent former owners stays regardless of its age.
 //!
-//! A [held](crate::holds) backup stays too, with the segments up to the first backup after the loss.
+//! A [held](crate::holds) backup, the last one before a loss of data, stays too, with the segments up to the first backup after
+//! the loss.
 
 #[cfg(test)]
 mod loss_tests;

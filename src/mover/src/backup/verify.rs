@@ -1,4 +1,6 @@
-//! Verifies a new backup by reading it back from the store, through its checksum and the server's own RDB checker.
+//! Verifies a new backup by reading it back from the store and comparing its size and checksum with those of the upload.
+//!
+//! It also pipes the file through `redis-check-rdb` or `valkey-check-rdb`, if the image has that program.
 
 use std::fmt::{Display, Write as _};
 use std::io;

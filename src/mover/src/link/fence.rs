@@ -1,8 +1,9 @@
-//! `pipeline-mover fence`: makes every server of a standby's source reject writes, or lifts that fence.
+//! `pipeline-mover fence`: makes the servers of a standby's source reject writes, or lifts that fence.
 //!
-//! The fence is an unreachable `min-replicas-to-write`. Unless a partial fence is requested, no server is changed until all
-//! have accepted a no-op `CONFIG SET`. The fence's value encodes the previous settings, so both directions are stateless
-//! and can be interrupted and repeated.
+//! It changes every server of a cluster, or else the master and the replicas that the Sentinels list. The fence is a
+//! `min-replicas-to-write` too high to be met. Unless a partial fence is requested, no server is fenced until all have accepted a
+//! no-op `CONFIG SET`; servers that are marked as failed or down are skipped. Lifting continues past servers that fail. The
+//! fence's value encodes the previous settings, so both directions are stateless and can be interrupted and repeated.
 //!
 //! It never lifts a fence by itself, because only the caller can know that the standby was not promoted.
 

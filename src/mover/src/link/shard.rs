@@ -1,7 +1,9 @@
-//! Finds and checks the part of the source that one shard of a standby follows.
+//! Probes a standby's source. For one shard of a standby, it finds and checks the source master that the shard follows. For an
+//! unsharded standby, it refuses a source in Cluster mode.
 //!
-//! A shard copies the whole stream of one master. That is correct only while this master has exactly the shard's slots,
-//! migrates none of them, and uses only database 0. Otherwise the link ends its streams and reports no fence.
+//! A shard copies the whole stream of one master. That is correct only while this master has exactly the shard's slots, migrates
+//! none of them, and uses only database 0. Otherwise the link ends its streams and does not report the source as fenced
+//! (rejecting writes).
 
 use std::collections::HashMap;
 

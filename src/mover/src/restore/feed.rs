@@ -1,8 +1,9 @@
 //! Feeds one server during a restore: a full sync, the replayed stream, and then keep-alives.
 //!
-//! A group that continues the archive must end up at the archive's last position, so its servers are sent the original
-//! offsets. Once a server has all the data, it is disconnected, and gets the archive's replication ID when it reconnects.
-//! To the archiver, the promotion then looks like a failover, and no new backup is needed.
+//! A restored group that will write to the same archive must end up at the archive's last position, so its servers are sent the
+//! original offsets. Once such a server has all the data, it is disconnected, and gets the archive's replication ID when it
+//! reconnects. To the archiver, the promotion then looks like a failover, and no new backup is needed. If commands were rewritten
+//! or the data was translated for Valkey, the servers do not get that ID, and the archive has a gap until the next backup.
 
 use std::convert::Infallible;
 use std::io;

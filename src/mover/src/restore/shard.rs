@@ -1,6 +1,8 @@
 //! Finds one shard's part of a sharded restore, and keeps a part from being restored as the whole.
 //!
-//! The restore pod of each shard checks the folders of all shards, so none serves data that the others cannot complete.
+//! When all shards are restored from a store, the restore pod of each checks the folders of all shards, so none serves data that
+//! the others cannot complete. A shard that recovers automatically from its own store, and already knows its slots, reads its own
+//! folder instead and restores the newest state with those slots, because the other shards may still be serving.
 
 use jiff::Timestamp;
 use pipeline_mover_api::restore::{Config, Target};

@@ -1,6 +1,8 @@
-//! Copies keys from the scratch server to the master, in transactions of bounded size.
+//! Copies keys from the scratch server, which holds the earlier state, to the master with `DUMP` and `RESTORE`, and deletes keys
+//! there. Undos and rollbacks both use it.
 //!
-//! On a shard, the keys of a command or transaction must share a hash slot.
+//! It writes in small batches, because a transaction blocks the master's other clients. On a shard, the keys of a command or
+//! transaction must share a hash slot, so an undo splits each batch by slot and a rollback uses no transactions.
 
 use std::num::NonZeroUsize;
 use std::sync::Arc;

@@ -1,4 +1,6 @@
-//! Fills a scratch server with the stored keys of the slots that a shard has now, whichever shards had them at the target.
+//! Prepares the rollback of one shard: fills a scratch server with the stored keys of the slots that the shard has now.
+//!
+//! A resharding may have moved slots since the state that is being restored, so the keys can come from several shards' folders.
 
 use std::cmp::Reverse;
 use std::fs;
