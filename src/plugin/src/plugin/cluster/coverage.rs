@@ -1,4 +1,7 @@
-//! Finds out whether a reconnector covers the clients of a namespace's groups when a node is lost.
+//! Finds out, for `explain`, whether a reconnector covers the clients of a namespace's groups when a node is lost.
+//!
+//! The reconnector is an optional DaemonSet that aborts connections to the pods of a lost node. Without it, a client that has no
+//! timeout can hang for 15 minutes.
 
 use std::time::Duration;
 

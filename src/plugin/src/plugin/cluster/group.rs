@@ -1,6 +1,7 @@
 //! What a name on the command line refers to: a Pipeline, which may be a shard, or a `ShardedPipeline`.
 //!
-//! A [`Group`] holds only that one object. Its shards are read on request, because the Job of a switchover may not list them.
+//! A [`Group`] holds only that one object. Its shards are read on request, because the Job that `migrate` starts uses this type too,
+//! and has no permission to list them.
 
 use std::fmt;
 

@@ -1,6 +1,8 @@
-//! Runs one request in a temporary mover pod, and talks to it through `kubectl exec`. The pod is deleted afterwards.
+//! Runs one request in a temporary pod, and exchanges messages with it through `kubectl exec`. The pod runs the mover, the program that
+//! reads backups and copies data. A command for a sharded Pipeline runs one such pod for each shard, all at once.
 //!
-//! A command for a sharded Pipeline runs one such pod for each shard, all at once.
+//! The pod is deleted afterwards, also after Ctrl-C. It stays if the connection is lost after the user has confirmed a change, so that
+//! it can finish that change.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 

@@ -1,4 +1,7 @@
-//! The command `drill`: a failover under a test writer, and what it cost that writer.
+//! The command `drill`: kills the master's server, or requests a switchover, while a temporary pod writes test keys.
+//!
+//! It reports the gap in that pod's writes, and how many acknowledged writes were lost. The failover is real, so the command refuses a
+//! group that is unhealthy or has no replica.
 
 use std::time::Duration;
 

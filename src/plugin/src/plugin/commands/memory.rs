@@ -1,4 +1,5 @@
-//! The command `memory`: adds up a snapshot or a backup in a temporary pod for each shard.
+//! The command `memory`: shows which keys fill a group's memory. A temporary pod for each shard reads a new snapshot or a backup, and
+//! adds up the sizes of its keys.
 
 use anyhow::{Context as _, ensure};
 use futures::future::try_join_all;

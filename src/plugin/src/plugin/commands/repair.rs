@@ -1,6 +1,7 @@
 //! The steps that `undo` and `restore --in-place` share: check the group, ask, back up, apply.
 //!
-//! Each shard is repaired by its own pod. No pod changes a key before all have a plan and every shard has a backup.
+//! Each shard is repaired by its own temporary pod. No pod changes a key before all have a plan and, unless the user passes
+//! `--no-backup`, every shard has a new backup.
 
 use anyhow::{Context as _, bail, ensure};
 use futures::future::{join_all, try_join_all};

@@ -1,4 +1,7 @@
-//! The command `undo`, for a Pipeline, a sharded Pipeline or one shard.
+//! The command `undo`: returns the keys that were written in a period to their state before it, in the running group.
+//!
+//! It works on a Pipeline, a sharded Pipeline or one shard, and needs the archive of writes that `spec.backup.continuous` records. It
+//! shows its plan first. Keys that were written again after the period are kept, unless the user passes `--overwrite`.
 
 use anyhow::{Context as _, bail, ensure};
 use futures::future::try_join_all;

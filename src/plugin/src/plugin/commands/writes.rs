@@ -1,4 +1,5 @@
-//! The command `writes`: searches the archive from a temporary pod.
+//! The command `writes`: lists or counts past writes. A temporary pod searches the archive that `spec.backup.continuous` records in the
+//! backup store.
 
 use anyhow::ensure;
 use jiff::{Timestamp, Zoned};

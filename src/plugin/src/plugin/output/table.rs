@@ -1,4 +1,4 @@
-//! Formats columns, ages and sizes as kubectl prints them. Pure.
+//! Formats columns and ages in the style of kubectl, and sizes in binary units. Pure.
 
 use jiff::Timestamp;
 

@@ -1,4 +1,8 @@
-//! Reads a Pipeline from a file as `kubectl apply` would.
+//! Reads a Pipeline or `ShardedPipeline` from a file, for the `--file` option of `backups` and `restore`.
+//!
+//! The manifest is checked against the CRD's schema, and an unknown field or a wrong type is reported with its line. As in
+//! `kubectl apply`, fields without a value are dropped. Unlike there, a bare `auth:`, `tls:` or `continuous:` enables its feature, and
+//! `-n` overrides the manifest's namespace.
 
 use std::{
     fmt, fs,

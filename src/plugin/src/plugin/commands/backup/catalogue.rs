@@ -1,4 +1,7 @@
-//! Lists a store from a temporary pod, so that the user needs no credentials for it.
+//! Lists the contents of a backup store from a temporary pod, so that the user needs no credentials for the store.
+//!
+//! The pod is derived from the backup CronJob. For a Pipeline that exists only in a file, the plugin renders the pod itself. The pod's
+//! image gets the store's credentials, so the plugin warns if it finds that no operator in the cluster uses that image.
 
 use std::{
     collections::BTreeSet,

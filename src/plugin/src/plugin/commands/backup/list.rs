@@ -1,4 +1,6 @@
-//! The command `backups`.
+//! The command `backups`: prints the backups, the periods that can be restored, and the archived flushes.
+//!
+//! They come from the Pipeline's status, or with `--all` or `--file` from the backup store itself.
 
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;

@@ -1,4 +1,4 @@
-//! One row for each group of either kind, worst first. Pure.
+//! The table that `status` prints for many groups: one row for each Pipeline or `ShardedPipeline`, worst first. Pure.
 
 use std::collections::BTreeMap;
 

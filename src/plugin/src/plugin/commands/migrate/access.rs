@@ -1,4 +1,5 @@
-//! Lets the pods of a move reach each other where a `NetworkPolicy` isolates them: the old pods, the group's, its link and the Job.
+//! Adds temporary NetworkPolicies, so that the pods involved in `migrate` can reach each other. These are the old pods, the group's
+//! pods, the link (the pod that copies the old deployment's data into the group) and the switchover's Job.
 //!
 //! A policy isolates the pods that it selects, so these policies select only pods that another one has isolated already.
 

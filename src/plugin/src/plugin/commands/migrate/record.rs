@@ -1,5 +1,5 @@
-//! The annotation in which a group records the deployment that it replaces. It is written before anything else changes, so that an
-//! interrupted `migrate` can be continued or undone.
+//! The annotation in which a group records the deployment that it replaces. It is written before anything in that deployment changes,
+//! so that an interrupted `migrate` can be continued or undone.
 
 use std::{collections::BTreeMap, net::SocketAddr};
 

@@ -1,4 +1,5 @@
-//! The running servers and Sentinels of the old deployment, and the commands with which they give their clients up.
+//! Connects to the running servers and Sentinels of the old deployment, and builds the commands with which the switchover's Job pauses
+//! their writes and disconnects their clients. For `migrate --undo`, it lets those servers accept clients and writes again.
 
 use std::collections::BTreeMap;
 

@@ -1,11 +1,13 @@
-//! Moves the clients from the old deployment to the group, or back. It runs as a Job, so it ends even if the plugin does not.
+//! Moves the clients from the old deployment to the group, or back. It runs as a Job, so it finishes even if the plugin is interrupted.
 //!
 //! 1. It pauses writes on the serving side, and waits until the other side has the last one.
-//! 2. It has the other side promoted. No client can reach that side yet, so any failure up to here only lifts the pause.
+//! 2. It has the other side promoted. The clients' Services do not lead there yet, so a failure up to here lifts the pause again. The
+//!    exception is an old master that dies after the group's promotion has begun: it may restart without its last writes, so the Job
+//!    continues.
 //! 3. It makes the pause permanent, checks that it has held, and switches the Services.
-//! 4. It closes the connections of the side that has lost them, and stops its pods, so that no restart lifts the pause.
+//! 4. It closes the client connections of the side that served before, and stops its pods, so that no restart lifts the pause.
 //!
-//! The first switched Service is the point of no return. A restarted Job reads the Services, and goes on or back from there.
+//! The first switched Service is the point of no return. A restarted Job reads the Services to decide whether to finish or roll back.
 
 use std::{fs, time::Duration};
 

@@ -1,7 +1,8 @@
 //! `migrate --undo`: returns the clients to the old deployment, from any point of a move.
 //!
-//! After the switchover, the old pods start again and copy the group's data. No Service leads to them until a second
-//! switchover, so the group serves whatever goes wrong before that.
+//! Before the switchover, it lets the old servers accept writes again, and removes the standby if `migrate` created it. After the
+//! switchover, the old pods start again and get the group's data, unless the user passes `--discard-writes`. No Service leads to them
+//! until a second switchover, so the group keeps serving the clients if anything fails before that.
 
 use anyhow::{anyhow, bail, ensure};
 use kube::ResourceExt as _;

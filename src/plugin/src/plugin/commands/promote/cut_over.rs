@@ -1,6 +1,9 @@
-//! Waits for a requested promotion, and fences the source when only that is missing.
+//! Waits for a requested promotion of a standby, or cancels it.
 //!
-//! The fence is lifted only after the request was withdrawn in time. Otherwise both sides could accept writes.
+//! The promotion waits for a fence, which stops the source from accepting writes. For a sharded standby, `promote` tries to set the
+//! fence once nothing else is missing. It never fences the source of a Pipeline without shards.
+//!
+//! The fence is lifted only if the request was withdrawn before the promotion began. Otherwise both sides could accept writes.
 
 use std::time::{Duration, Instant};
 

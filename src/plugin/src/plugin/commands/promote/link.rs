@@ -1,4 +1,7 @@
-//! Runs the mover in a link's pod, which has the source's credentials and can reach its servers. The plugin usually cannot.
+//! Fences a standby's source against writes, lifts that fence, and checks the source's logins.
+//!
+//! Each runs through `kubectl exec` in the pod of the link, the program that copies the source's data into the standby. That pod has
+//! the source's credentials and can reach its servers. The plugin usually cannot.
 
 use std::time::Duration;
 

@@ -1,8 +1,8 @@
 //! Checks that a standby accepts the logins of its source.
 //!
-//! The standby's passwords come from the Secrets of `spec.auth`, which the condition `CredentialsApplied` ties to the servers.
-//! The link's own logins, which it has proven by following, are compared here. The link checks the source's other users.
-//! Messages name only Secrets and users.
+//! The standby's passwords are read from the Secrets of `spec.auth`. The condition `CredentialsApplied` shows whether its servers use
+//! them. The link, the pod that copies the source's data, has proven its own logins by replicating, so this module compares those with
+//! the Secrets. The source's other users are checked in the link's pod. Messages name only Secrets and users, never a password.
 
 use std::collections::BTreeMap;
 

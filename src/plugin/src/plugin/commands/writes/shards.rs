@@ -1,4 +1,4 @@
-//! `writes` for a sharded Pipeline: searches the shards' folders in parallel, and merges the results by time.
+//! `writes` for a sharded Pipeline: searches each shard's folder of the backup store in parallel, and merges the results by time.
 
 use std::collections::BTreeMap;
 

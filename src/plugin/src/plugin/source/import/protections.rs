@@ -1,7 +1,8 @@
-//! Decides which of a new group's defaults suit the source, and opts out of the others.
+//! Decides which of a new group's defaults (a password, a memory limit, PVCs and an AOF) suit a source that was read from a file, and
+//! opts out of the others.
 //!
-//! The size of the source's data is unknown. A default memory limit or volume could be too small for it, so a source without a
-//! limit gets neither.
+//! A file does not show the size of the data. A default memory limit or volume could be too small for it, so a source without a memory
+//! limit gets neither. A volume that the source specifies is kept.
 
 use serde_json::{Value, json};
 

@@ -1,4 +1,7 @@
-//! Converts the survey of a running deployment. Unlike a file, it shows the size of the data, so every protection can be sized.
+//! Converts the survey of a running deployment to the spec of a group. It also lists the Secrets that the group needs, and whatever
+//! would keep applications from using it.
+//!
+//! Unlike a file, a survey shows the size of the data, so the memory and the volumes are sized from it.
 
 use std::{collections::BTreeMap, fmt};
 

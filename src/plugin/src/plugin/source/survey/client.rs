@@ -1,7 +1,7 @@
-//! Finds the connected clients that a move would leave without a server.
+//! Finds the connected clients that would lose their server when `migrate` replaces the deployment with a group.
 //!
-//! A server cannot see which Service a connection came through. A client is therefore judged by the Services that lead to its
-//! server, and by the addresses in its own configuration.
+//! A server cannot see which Service a connection came through. A client is therefore judged by the Services that lead to its server,
+//! and by the addresses in its own configuration.
 
 use std::{collections::BTreeMap, net::IpAddr};
 

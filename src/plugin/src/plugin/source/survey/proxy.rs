@@ -1,6 +1,9 @@
-//! Finds the proxies in front of the members, in their pods or in separate ones.
+//! Finds the proxies in front of a deployment's members, which are its servers and Sentinels. A proxy can run in a member's pod or in a
+//! separate one.
 //!
-//! An application is a client that names the Services too, so only its port sets a proxy apart: it answers with a member's run ID.
+//! An application also connects to the members and has their Services in its configuration. Only the port sets a proxy apart: it
+//! answers with a member's run ID. A port that does not answer counts too if it has the servers' port number, because a proxy without a
+//! backend is silent.
 
 use std::collections::{BTreeMap, BTreeSet};
 

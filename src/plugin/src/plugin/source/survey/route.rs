@@ -1,4 +1,5 @@
-//! Finds the Services that lead to a deployment, and what each has to lead to afterwards. Pure.
+//! Finds the Services that lead to a deployment's servers and Sentinels, directly or through a proxy. For each, it derives the entry of
+//! `spec.services.additional` with which a group takes the Service over, and any reason why a group cannot. Pure.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,5 @@
-//! A connection to a pod's port. The plugin usually runs outside the cluster, and uses `kubectl port-forward`.
+//! A Redis connection to a pod's port, in plaintext or TLS. The plugin usually runs outside the cluster, and uses
+//! `kubectl port-forward`. The Job that `migrate` starts runs inside it, and connects directly.
 
 use std::{net::Ipv4Addr, sync::Arc, time::Duration};
 

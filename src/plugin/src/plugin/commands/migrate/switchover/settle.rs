@@ -1,7 +1,7 @@
-//! The end of a return: gives the old deployment its own addresses, settings and proxies again.
+//! The last step of `migrate --undo`: gives the old deployment its own addresses, settings and proxies again.
 //!
-//! Clients already write to it, and its Sentinels may fail over at any time. The Services that bypass a proxy select one pod, so
-//! every wait here watches the master and moves those Services to its successor.
+//! Clients already write to it, and its Sentinels may fail over at any time. Until a proxy has found the master, its Service bypasses
+//! it and selects the master's pod. Every wait here therefore watches the master, and moves those Services to its successor.
 
 use std::{net::SocketAddr, time::Duration};
 

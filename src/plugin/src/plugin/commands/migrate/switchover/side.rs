@@ -1,4 +1,7 @@
-//! The Job's connections to the servers of one side.
+//! The connections of the switchover's Job to the servers of one side: the old deployment or the group.
+//!
+//! They send the commands of each step, and read replication offsets. The offsets show whether the receiving side has every write, and
+//! whether a paused master has accepted another one.
 
 use std::{net::SocketAddr, time::Duration};
 

@@ -1,7 +1,7 @@
-//! Leads the Service of an old proxy straight to the master, until the proxy has found that master. Pure.
+//! For `migrate --undo`, points the Service of an old proxy straight at the master, until the proxy has found that master. Pure.
 //!
-//! A proxy that started during the return has looked up its servers while their names led to the group. It keeps those addresses
-//! until its DNS cache expires, and then needs a few health checks.
+//! A proxy that started during the undo has looked up its servers while their names led to the group. It keeps those addresses until
+//! its DNS cache expires, and then needs a few health checks.
 
 use std::net::SocketAddr;
 

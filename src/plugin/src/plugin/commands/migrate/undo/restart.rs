@@ -1,7 +1,11 @@
-//! Starts the old deployment, and makes each of its servers a replica of the group's master.
+//! For `migrate --undo`, starts the old deployment, and waits until it can take the clients.
 //!
-//! Some pods start as master. Others ask the Sentinels' Service, which names the group's master. Both end up the same here.
-//! The old Sentinels monitor the group's master meanwhile, or they would fail over from a master that has become a replica.
+//! Each old server becomes a replica of the group's master, whether its pod starts as master or asks the Sentinels' Service, which
+//! names the group's master. The old Sentinels monitor the group's master meanwhile, or they would fail over from a master that has
+//! become a replica.
+//!
+//! With shards, whose keys the switchover's Job copies later, or with `--discard-writes`, the old servers do not replicate from the
+//! group. They only load their own data, and those of a cluster get the new addresses of their peers.
 
 use std::{net::SocketAddr, time::Duration};
 

@@ -1,4 +1,7 @@
-//! Copies the settings of a running deployment's pods, and reports each one that it does not copy.
+//! Copies the settings of a running deployment's pods, and reports those that it does not copy.
+//!
+//! Settings that Kubernetes fills in, that every Pipeline has, or that only serve the old image are dropped without a report. These
+//! include the command, the probes and the volumes.
 
 use kube::ResourceExt as _;
 use serde_json::{Map, Value, json};

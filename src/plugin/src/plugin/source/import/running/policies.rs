@@ -1,4 +1,7 @@
-//! Keeps the NetworkPolicies of a running deployment in effect, although the group's pods have other labels.
+//! Converts the ingress rules of a running deployment's NetworkPolicies to `spec.networking.networkPolicy`. The group's pods have other
+//! labels, so the policies for the old pods would not select them.
+//!
+//! Egress rules are only reported. A policy that lets its pods reach the old pods, but not the new ones, is an obstacle to `migrate`.
 
 use std::collections::BTreeMap;
 
