@@ -1,5 +1,8 @@
 //! The Pipeline operator, which runs Redis and Valkey groups on Kubernetes.
 //!
+//! A Pipeline describes one group: a master and its replicas in data pods, and the Dukes, Sentinel-compatible pods that replace a
+//! failed master. Each data pod also runs an agent, which reports on its server.
+//!
 //! - `api` defines the custom resources, and `render` builds their Kubernetes objects.
 //! - `controller` reconciles Pipelines: it resolves the spec, observes, plans, applies and reports.
 //! - `sharded` reconciles clusters whose shards are Pipelines.

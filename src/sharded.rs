@@ -1,7 +1,8 @@
-//! The controller of `ShardedPipeline`s: observe, plan, apply.
+//! The controller of `ShardedPipeline`s, each of which is one Redis or Valkey cluster: observe, plan, apply.
 //!
-//! It owns the shards' Pipelines, the objects that they share, and the slot map. Each shard is
-//! reconciled as a Pipeline, and joins the cluster by itself. Servers are contacted only to move slots.
+//! The `ShardedPipeline` is the parent of one Pipeline per shard. It owns those Pipelines, the objects that they share, and the
+//! slot map, which assigns each hash slot to a shard. Each shard is reconciled as a Pipeline, and joins the cluster by itself. This
+//! controller contacts servers only to move slots.
 
 use std::{
     collections::BTreeMap,

@@ -1,8 +1,7 @@
 //! Sets up logging: one line per event on standard error, as JSON by default. `traces` exports spans.
 //!
-//! Field names are fixed, so that logs can be searched: `pipeline` (namespace/name), `address`,
-//! `pod`, `epoch`, `step`, `reason`, `elapsed_ms`, `error`. Messages are constant, lower case and
-//! in the past tense; what varies is a field. No secret is ever a field.
+//! Use the same field names everywhere, so that logs can be searched: `pipeline` (namespace/name), `address`, `pod`, `epoch`,
+//! `step`, `reason`, `error`. Prefer a constant, lower-case message, and put what varies into fields. Never log a secret.
 
 use clap::ValueEnum;
 use tracing_subscriber::{

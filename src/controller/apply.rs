@@ -1,9 +1,12 @@
-//! Executes a plan's steps in order, with one request per step.
+//! Executes a plan's steps: requests to the API server in order, and adjacent commands for different servers concurrently.
 //!
 //! A failed step stops later ones only if they depend on it, so one unreachable pod does not block work on the others. Every
 //! request is safe to repeat: objects are applied whole, deletions and labels carry the uid that was observed, and a bootstrap
-//! carries the Pipeline's resource version. The next reconcile can therefore resume after a crash between any two steps. A
-//! rejected request is retried with backoff, whatever the error was.
+//! carries the Pipeline's resource version. The next reconcile can therefore resume after a crash between any two steps. A request
+//! that the API server rejects is retried with backoff, whatever the error was.
+//!
+//! If the master changes meanwhile, the plan is abandoned at the next step that could delay the routing of clients or harm the new
+//! master.
 
 use std::{
     collections::BTreeMap,

@@ -1,7 +1,9 @@
-//! Finds the [defaults](crate::api::defaults) that a group was created with, and what a recreated group would ignore.
+//! Completes a spec with the [defaults](crate::api::defaults) that its group was created with. Refuses a spec with which a
+//! recreated group would ignore the data on its PVCs, or would serve that data without its former password by accident.
 //!
-//! The record is an annotation of the users Secret, the StatefulSet and, through its claim template, the PVCs. It therefore
-//! lasts as long as the data and the passwords do. Such an object without the annotation belongs to a group of an earlier build.
+//! The defaults are recorded in an annotation of the users Secret, the StatefulSet and, through its claim template, the PVCs. The
+//! record therefore lasts as long as the data and the passwords do. Such an object without the annotation belongs to a group that
+//! an earlier operator version created.
 
 use std::{slice, sync::Arc};
 

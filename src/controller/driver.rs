@@ -1,4 +1,7 @@
-//! Runs the reconciles of either kind: the queue, tasks, metrics, retries, and objects that cannot be parsed.
+//! The reconcile loop that the controllers of Pipelines and `ShardedPipeline`s and the standby's `router` share.
+//!
+//! It queues objects, runs each reconcile in a task of its own, records its metrics, and retries a failed one with backoff. An
+//! object that cannot be parsed is skipped until it changes.
 
 use std::{
     convert::Infallible,

@@ -1,4 +1,5 @@
-//! Limits what idle groups cost in a large installation. Pure.
+//! Limits what idle groups cost in a large installation: polls them less often, spreads the polls out, and decides whether their
+//! connections are closed in between. Pure.
 //!
 //! Changes of objects and the Dukes' events wake a reconcile at once, whatever is decided here.
 

@@ -1,7 +1,7 @@
 //! Reports the result of a plan in the status, events, metrics and logs.
 //!
-//! The status is written only if it has changed, and conditional on the version that it was
-//! computed from. If two operators write, the one with the older observation is therefore rejected.
+//! The status is written only if it has changed, and conditional on the version that it was computed from. If two operators write
+//! over the same version, the second is therefore rejected.
 
 use tracing::{debug, info, warn};
 

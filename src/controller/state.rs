@@ -1,7 +1,8 @@
 //! The in-memory state of one Pipeline between reconciles.
 //!
-//! It holds only timers and results that save requests. A restart or a change of leader may lose it at any time without causing a
-//! wrong decision: at worst, a wait starts again.
+//! It holds timers, measurements over successive reconciles, and results that save requests. A restart or a change of leader may
+//! lose it at any time, so losing it should only restart a wait or a measurement, or repeat a request. One exception is the record
+//! of the PVCs that existed before the StatefulSet: without it, only their labels and creation times identify them.
 
 use std::{
     collections::BTreeMap,

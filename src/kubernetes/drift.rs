@@ -1,7 +1,8 @@
 //! Detects drift: whether a live object still contains everything that the operator rendered. Pure.
 //!
 //! The API server adds defaults, and other clients may add labels, containers or annotations. Those additions are not drift. A
-//! rendered field that is missing or has another value is.
+//! rendered field that is missing or has another value is. So is an addition to a selector, a network policy's ingress rules, a
+//! list of endpoints, or a list of plain values such as `args`, because it changes what the rendered entries mean.
 
 use serde_json::Value;
 

@@ -1,4 +1,5 @@
-//! Publishes events without delaying a reconcile.
+//! Publishes Kubernetes events, without retries. `publish` delays a reconcile by at most 200 ms, and lets a slower request continue
+//! in the background, because the reconcile may have a master change to handle.
 
 use std::time::Duration;
 

@@ -1,5 +1,8 @@
-//! Executes the plan of a `ShardedPipeline`. The status is written first, so that it records every
-//! action before that happens.
+//! Executes the plan of a `ShardedPipeline`: writes its status, the shared objects and the shards, and sends commands to masters.
+//!
+//! The status is written first, so that it records each decision before the operator acts on it. Nothing else happens if that write
+//! fails, or if the plan was based on an outdated version. Progress that depends on a command is recorded after that command has
+//! succeeded.
 
 use futures::future::{join, join_all};
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;

@@ -1,4 +1,7 @@
-//! The defaults of a `ShardedPipeline`. Its shards carry the record, and get the effective template as their spec.
+//! Completes the template of a `ShardedPipeline` with the defaults that the cluster was created with. The shards carry the record
+//! of those defaults, and get the completed template as their spec.
+//!
+//! A new cluster is refused if its template would ignore the data on existing PVCs.
 
 use kube::ResourceExt as _;
 

@@ -1,4 +1,5 @@
-//! Makes a cache evict keys by its own policy, by lowering `maxmemory` for a moment.
+//! Makes a master that serves as a cache evict keys by its own `maxmemory-policy`, by lowering `maxmemory` for a moment. A
+//! resharding needs that when a single slot is too large for the shard that is to receive it.
 //!
 //! If the operator stops in between, the shard's reconcile restores the directive.
 

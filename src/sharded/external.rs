@@ -1,5 +1,6 @@
-//! External access to a cluster: the seed Service, and the condition `Exposed`. No I/O.
+//! External access to a cluster: the state of its load balancers, and the condition `Exposed`. No I/O.
 //!
+//! Clients first connect to the seed Service, which leads to any master. It is created only once all shards require a password.
 //! Each shard has the load balancers of its own pods, and announces their addresses.
 
 use std::sync::Arc;

@@ -1,4 +1,5 @@
-//! Decides what a `ShardedPipeline` needs. Pure: no I/O and no clock.
+//! Plans one reconcile of a `ShardedPipeline`: its slot map, the next action of a resharding, the changes to its shards, its
+//! status, and when to reconcile again. Pure: no I/O and no clock.
 
 use std::time::Duration;
 

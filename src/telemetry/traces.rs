@@ -1,8 +1,8 @@
 //! Exports traces to an `OpenTelemetry` collector, by OTLP over HTTP.
 //!
-//! Each reconcile is one trace. Its spans are the queries and commands to servers, and the requests to the API server. A
-//! dedicated thread exports them from a bounded queue, so a slow or missing collector loses spans but never delays the operator.
-//! Spans contain no secrets: their fields are names, addresses and the program's own fixed words.
+//! Each reconcile is one trace. Its spans are the queries and commands to servers, and the requests to the API server. A dedicated
+//! thread exports them from a bounded queue, so a slow or missing collector loses spans but never delays the operator. Spans carry
+//! names, addresses, error messages and the operator's log events at level INFO or above, so none of those may contain a secret.
 
 use std::{
     pin::Pin,

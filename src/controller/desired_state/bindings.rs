@@ -1,4 +1,5 @@
-//! Reads the Secrets of `spec.bindings` from the caches.
+//! Determines the desired Secrets of `spec.bindings`: the login that each publishes to applications, and the passwords that the
+//! operator generates. A password Secret that has another owner is only read, and causes a warning.
 //!
 //! The first shard writes them for its `ShardedPipeline`, because it exists as long as the cluster does.
 

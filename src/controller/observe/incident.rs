@@ -1,6 +1,7 @@
-//! The incidents that agents report: failed full syncs, memory kills, files set aside.
+//! Fetches and keeps what the data pods' agents report: their free disk space, whether they delay writes, and incidents such as a
+//! failed full sync, an out-of-memory kill or a damaged data file that was moved aside.
 //!
-//! An agent is asked often while its group has trouble, and rarely at rest.
+//! An agent is queried often while its group is not Ready, and rarely otherwise.
 
 use std::{
     collections::BTreeMap,

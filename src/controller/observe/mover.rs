@@ -1,4 +1,5 @@
-//! Observes mover pods: their state in the API, and the status that running ones serve.
+//! Observes the mover pods, which copy data for a backup, an archive, a restore or a standby: their state in the API server, and
+//! the status page that running ones serve.
 
 use std::net::SocketAddr;
 

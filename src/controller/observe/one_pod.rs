@@ -1,4 +1,5 @@
-//! What only a group of one pod needs to know: whether its node is being drained, and what its agent has read.
+//! Observes what only a group of one pod, which has no Dukes, depends on: whether its node is being drained, whether the pod
+//! template has other resources than the pod, and whether the agent has seen that it may, or may no longer, promote its server.
 
 use std::{
     collections::BTreeMap,

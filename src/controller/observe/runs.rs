@@ -1,4 +1,5 @@
-//! What an agent reports of the server processes that have served its data: whether each one's writes reached the disk.
+//! Asks a pod's agent whether the pod's earlier server processes saved their writes to disk before they ended. That shows whether a
+//! restart has lost writes. Each process is identified by its run ID.
 
 use super::{Answer, DataPod, agent};
 use crate::{

@@ -1,4 +1,5 @@
-//! The verdicts of dry runs. Each is kept only while consecutive plans ask for it.
+//! Remembers the verdicts of dry runs, which show whether the API server would admit a pod before the operator replaces or adds
+//! one, and decides when to repeat them. Each verdict is kept only while consecutive plans ask for it.
 
 use std::{
     collections::BTreeMap,

@@ -1,6 +1,7 @@
 //! Asks the API server whether it would admit a pod and its PVC. Nothing is stored.
 //!
-//! The role of an earlier release allows none of these requests. A request that RBAC denies finds no obstacle.
+//! A request that RBAC denies counts as admitted, because the operator may still have the role of an earlier release, which allows
+//! none of these requests.
 
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod, ResourceQuota};
 use kube::{

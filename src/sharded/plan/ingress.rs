@@ -1,7 +1,9 @@
-//! Whether the network policy that protects a shard's cluster bus leaves clients to the namespace's other policies.
+//! Decides `spec.shard.isolated`: whether the NetworkPolicy that protects a shard's cluster bus admits all clients, or leaves that
+//! decision to other policies.
 //!
-//! Policies only add to each other, and each isolates the pods that it selects. So the shard's own must admit every source while
-//! it is the only one, and no client once there is another.
+//! A pod that any policy selects accepts only the traffic that at least one of those policies allows. So the shard's policy must
+//! admit all clients while it is the only one, or it would lock them out. It must admit none once there is another, or it would
+//! undo that policy's restriction.
 
 use k8s_openapi::api::networking::v1::NetworkPolicy;
 use kube::core::{Selector, SelectorExt as _};

@@ -1,4 +1,6 @@
-//! The parent's part in maintenance. Each shard maintains itself, like any other Pipeline.
+//! Supports the shards' automatic maintenance: marks a default image as open to patch releases, gives a new shard the largest
+//! memory limit that the others have grown to, and summarises their `Maintained` conditions. Each shard otherwise maintains itself,
+//! like any other Pipeline.
 
 use kube::ResourceExt as _;
 

@@ -1,4 +1,7 @@
-//! Takes the slot map to the desired number of shards: adds shards, opens steps, and removes drained shards.
+//! Takes the slot map to the desired number of shards: adds shards, moves slots, and removes the drained shards.
+//!
+//! Slots move in steps, one at a time. Each step migrates a range of slots from one shard to another. This module opens a step once
+//! both shards are in sync and the keys fit, and `step` carries it out.
 
 use std::collections::BTreeMap;
 

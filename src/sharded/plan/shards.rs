@@ -1,4 +1,7 @@
-//! The Pipelines of the shards, and whose turn it is to restart pods.
+//! Renders the shards' Pipelines from the template and the slot map, and plans the writes that create or update them and copy the
+//! map to their PVCs.
+//!
+//! Only one shard at a time may restart pods for an update, so that a faulty template breaks no more than one.
 
 use std::collections::BTreeMap;
 

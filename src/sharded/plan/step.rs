@@ -1,8 +1,9 @@
-//! Advances the open step of a resharding.
+//! Advances the current step of a resharding, which moves a range of slots from a source shard to a target shard: copies the keys,
+//! cuts over to the target, and saves the result to disk.
 //!
-//! The source keeps the slots until every server of the target has their keys. Only the cut-over
-//! that follows has an uncertain owner, so only then do the Dukes hold their promotions. The owner is
-//! taken from the servers' views, never from the commands that were sent.
+//! The source keeps the slots until every server of the target has their keys. Only during the cut-over that follows is the owner
+//! uncertain, so only then do the Dukes of the two shards postpone failovers. The owner is taken from the servers' views of the
+//! cluster, never from the commands that were sent.
 
 use std::time::Duration;
 
