@@ -1,4 +1,4 @@
-//! Decides `spec.shard.isolated`: whether the NetworkPolicy that protects a shard's cluster bus admits all clients, or leaves that
+//! Decides `spec.shard.isolated`: whether the network policy that protects a shard's cluster bus admits all clients, or leaves that
 //! decision to other policies.
 //!
 //! A pod that any policy selects accepts only the traffic that at least one of those policies allows. So the shard's policy must
