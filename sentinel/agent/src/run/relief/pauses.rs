@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use duke_resp::info::{Info, field};
 use duke_resp::valkey::version_hangs_clients;
-use tokio::time::{Instant, sleep, sleep_until, timeout};
+use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
 use tracing::debug;
 
 use crate::dukes::Dukes;
@@ -23,10 +23,9 @@ use crate::settings::Settings;
 use crate::status::Status;
 use crate::supervisor::{Memory, Reading};
 
-/// The longest single pause. A longer delay renews it, so that writes resume soon after the fork or the agent ends.
-const PAUSE_MAX: Duration = Duration::from_millis(30);
-const RENEWAL: Duration = Duration::from_millis(10);
-/// How long writes are paused again right after a delay, while the guard measures the memory that the released writes used.
+/// How long the finding that a server may be paused stays valid.
+const CHECK_LIFE: Duration = Duration::from_millis(10);
+/// The shortest pause right after a delay, during which the guard measures the memory that the released writes used.
 const STEP: Duration = Duration::from_millis(4);
 const RETRY: Duration = Duration::from_millis(100);
 
@@ -112,8 +111,7 @@ impl Pauses {
             let end = Instant::from_std(reading.paused_until?);
             end.checked_duration_since(Instant::now())
         };
-        let current = || *memory.reading.borrow();
-        let mut checked = None;
+        let (mut checked, mut end) = (None, Instant::now());
         loop {
             let is_due = |it: &Reading| it.paused_until.is_none() || left(it).is_some();
             let due = readings.wait_for(is_due).await.map(|it| *it);
@@ -121,25 +119,22 @@ impl Pauses {
                 return Ok(());
             };
             // The pause after the previous delay has had the same check.
-            if checked.is_none_or(|it: Instant| it.elapsed() > RENEWAL)
+            if checked.is_none_or(|it: Instant| it.elapsed() > CHECK_LIFE)
                 && !master.may_pause().await?
             {
                 return Err(LinkError::Refused(
                     "a pause would harm the server".to_owned(),
                 ));
             }
-            // A later delay does not extend this one, so that waiting writes run between the two.
-            let (began, mut end) = (Instant::now(), Instant::now());
-            while let Some(time) = left(&due).min(left(&current())) {
-                end = master.pause(time.min(PAUSE_MAX)).await?;
-                sleep(RENEWAL.min(time)).await;
-            }
+            // One pause covers the delay. On a busy node, the renewal of a shorter one would come after it has expired.
+            let (began, delay) = (Instant::now(), left(&due).unwrap_or_default());
+            end = end.max(master.pause(delay).await?);
             master.resume_at(end).await?;
-            // A pipelining client could use megabytes before the guard's next delay arrives.
-            end = master.pause(STEP).await?;
+            // A pipelining client could use megabytes before the guard's next delay arrives. Long delays show that the guard is late.
+            end = master.pause(STEP.max(delay / 4)).await?;
             checked = master.may_pause().await?.then(Instant::now);
-            sleep_until(end - STEP / 2).await;
-            if left(&current()).is_none() {
+            let next = readings.wait_for(|it| left(it).is_some());
+            if timeout_at(end - STEP / 2, next).await.is_err() {
                 master.resume_at(end).await?;
             }
             self.status.memory.add_delay(began.elapsed());
