@@ -340,7 +340,7 @@ impl Switchover<'_> {
         if self.script.from.iter().any(|it| it.announces.is_some())
             && let [master] = self.to.writable_masters().await[..]
         {
-            self.from.announce(master).await;
+            self.from.announce(master.ip()).await;
         }
         // A client that reconnected to this side would be disconnected twice, which Celery does not always survive.
         let mut pending = self.script.probes.clone();

@@ -3,7 +3,10 @@
 //! They send the commands of each step, and read replication offsets. The offsets show whether the receiving side has every write, and
 //! whether a paused master has accepted another one.
 
-use std::{net::SocketAddr, time::Duration};
+use std::{
+    net::{IpAddr, SocketAddr},
+    time::Duration,
+};
 
 use anyhow::{Context as _, ensure};
 use futures::future::join_all;
@@ -15,6 +18,7 @@ use tokio::{
 
 use super::script::{Server, Step, announcement, epoch};
 use crate::{
+    api::REDIS_PORT,
     plugin::{
         output::error::describe,
         source::survey::{member::Role, tunnel::Connection},
@@ -202,9 +206,9 @@ impl<'a> Side<'a> {
         join_all(asks).await.into_iter().flatten().collect()
     }
 
-    /// Has the Sentinels name another master, so that their clients need not wait for kube-proxy.
-    pub(super) async fn announce(&mut self, master: SocketAddr) {
-        let (host, port) = (&master.ip().to_string(), &master.port().to_string());
+    /// Has the plaintext Sentinels name the group's master, so that their clients need not wait for kube-proxy.
+    pub(super) async fn announce(&mut self, master: IpAddr) {
+        let (host, port) = (&master.to_string(), &REDIS_PORT.to_string());
         let asks = self.0.iter_mut().map(|(server, connection)| async move {
             let [hello, _] = announcement(server.announces.as_ref()?, host, port, epoch());
             let words: Vec<&str> = hello.iter().map(String::as_str).collect();
