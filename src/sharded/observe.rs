@@ -184,6 +184,15 @@ fn resolved(observed: &Observation, defaults: &Defaults) -> Result<(Resolved, Re
             service.name
         ));
     }
+    // Admission cannot check this, because it does not know the recorded defaults.
+    let (wanted, mut live) = (whole.spec.group_tls().is_some(), observed.shards.values());
+    if live.any(|it| it.spec.tls.is_some() != wanted) {
+        return Err(format!(
+            "spec.template.internalTls: cannot be changed, because all shards share one cluster bus; set it to {}, \
+             or restore a backup into a new ShardedPipeline",
+            !wanted
+        ));
+    }
     let check = |pipeline: &Pipeline| {
         resolve(pipeline, defaults).map_err(|invalid| {
             let problems = invalid.problems.iter().map(|problem| {
@@ -248,6 +257,27 @@ mod tests {
 
     use super::*;
     use crate::{certificate, kubernetes::decode::Decode as _, render::tls::Bundle};
+
+    #[tokio::test]
+    async fn internal_tls_must_stay_as_the_shards_have_it() {
+        let (service, _handle) = tower_test::mock::pair::<Request<Body>, Response<Body>>();
+        let caches = Caches::of(Client::new(service, "tea"), |_| b"[]".to_vec());
+        for (wanted, tls) in [(true, false), (false, true), (true, true), (false, false)] {
+            let metadata = json!({ "name": "shop", "namespace": "tea", "uid": "7a1e" });
+            let spec = json!({ "template": { "internalTls": wanted } });
+            let parent = json!({ "metadata": metadata, "spec": spec });
+            let parent = ShardedPipeline::decode_value(&parent).unwrap();
+            let defaults = Defaults::default();
+            let mut observed = objects(&parent, &caches, &defaults, &mut Known::default());
+            let mut shard = shards::sample(&observed);
+            shard.spec.tls = tls.then(Default::default);
+            observed.shards.insert(0, shard);
+            let refusal = resolved(&observed, &defaults).err();
+            let remedy = format!("set it to {tls}");
+            let has_remedy = refusal.map(|it| it.contains(&remedy));
+            assert_eq!(has_remedy, (wanted != tls).then_some(true));
+        }
+    }
 
     #[tokio::test]
     async fn hostnames_resolve_to_the_seed_once_their_service_is_the_clusters() {

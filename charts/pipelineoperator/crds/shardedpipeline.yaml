@@ -4516,13 +4516,6 @@ spec:
           rule: >-
             (has(self.spec.template) && has(self.spec.template.tls)) ==
             (has(oldSelf.spec.template) && has(oldSelf.spec.template.tls))
-        - fieldPath: .spec.template.internalTls
-          message: >-
-            cannot be changed, because all shards share one cluster bus; create a new
-            ShardedPipeline, and restore a backup into it if this one has data
-          rule: >-
-            self.?spec.?template.?tls.hasValue() ||
-            self.?spec.?template.?internalTls.orValue(true) == oldSelf.?spec.?template.?internalTls.orValue(true)
         - fieldPath: .spec.template.shard
           message: is set by the operator; remove it
           rule: "!has(self.spec.template.shard)"

@@ -1,4 +1,4 @@
-//! Delays writes for as long as the memory guard requests, with short `CLIENT PAUSE WRITE` commands on the master.
+//! Delays writes for as long as the memory guard requests, with `CLIENT PAUSE WRITE` on the master.
 //!
 //! The agent only lets a pause expire. `CLIENT UNPAUSE` would also end the pause of a switchover or a fence, and lose acknowledged
 //! writes.
@@ -130,7 +130,7 @@ impl Pauses {
             let (began, delay) = (Instant::now(), left(&due).unwrap_or_default());
             end = end.max(master.pause(delay).await?);
             master.resume_at(end).await?;
-            // A pipelining client could use megabytes before the guard's next delay arrives. Long delays show that the guard is late.
+            // A pipelining client could use megabytes before the guard's next delay arrives, which takes longer on a busy node.
             end = master.pause(STEP.max(delay / 4)).await?;
             checked = master.may_pause().await?.then(Instant::now);
             let next = readings.wait_for(|it| left(it).is_some());

@@ -80,19 +80,6 @@ pub fn tls_is_fixed(path: &str) -> Rule {
     fixed_tls("", path)
 }
 
-/// `internalTls` is neither declined nor accepted later in the template of a `ShardedPipeline`, unless `tls` overrides it. A rule
-/// cannot read the recorded defaults, so an older cluster that sets it is refused by its shards' own rule.
-pub(crate) fn internal_tls_is_fixed() -> Rule {
-    let [new, old] =
-        ["self", "oldSelf"].map(|it| format!("{it}.?spec.?template.?internalTls.orValue(true)"));
-    Rule::new(format!("self.?spec.?template.?tls.hasValue() || {new} == {old}"))
-        .field_path(".spec.template.internalTls")
-        .message(
-            "cannot be changed, because all shards share one cluster bus; create a new ShardedPipeline, \
-             and restore a backup into it if this one has data",
-        )
-}
-
 fn fixed_tls(unless: &str, path: &str) -> Rule {
     let [new, old] =
         ["self", "oldSelf"].map(|it| format!("(has({it}.{path}) && has({it}.{path}.tls))"));

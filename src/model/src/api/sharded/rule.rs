@@ -23,7 +23,6 @@ pub(in crate::api) fn all() -> Vec<Rule> {
         rule::name_shape(),
         rule::name_ending(),
         rule::shard::tls_is_fixed("spec.template"),
-        rule::shard::internal_tls_is_fixed(),
         Rule::new(format!("!has({TEMPLATE}.shard)"))
             .field_path(".spec.template.shard")
             .message("is set by the operator; remove it"),
