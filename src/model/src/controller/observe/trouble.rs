@@ -16,7 +16,7 @@ const AGENT_LINE: &str = "{\"timestamp\":";
 pub(super) const DIAGNOSES: [&str; 3] = ["DamagedData: ", "MissingModule: ", "UnreadableFormat: "];
 /// Replaces the log of a server that cannot use the TLS directives.
 const NO_TLS: &str = "the server was built without TLS; use an image with TLS, or set spec.internalTls to false and remove any \
-    spec.tls. A group that has run before must return to its previous image until that change is complete";
+    spec.tls. A running group can turn TLS off only with its previous image";
 
 /// Why a pod is not ready, if the scheduler or the kubelet reports a reason.
 #[must_use]
