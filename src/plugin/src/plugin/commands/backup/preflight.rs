@@ -9,7 +9,7 @@ use pipeline_mover_api::{
 };
 
 use crate::{
-    api::{DataSpec, image, quantity},
+    api::{DataSpec, quantity},
     plugin::{
         commands::arguments::backup::RestoreArguments,
         output::{table::size, time},
@@ -56,7 +56,8 @@ pub(super) fn check(
         return Ok(());
     };
     let (id, server) = (&backup.id, &backup.server);
-    let image = spec.image.as_deref().unwrap_or(image::REDIS);
+    // Without an image, the operator's configuration chooses one, so only the restore itself can tell.
+    let image = spec.image.as_deref().unwrap_or_default();
     let formats = RdbFormat::of_image(image).zip(RdbFormat::of_header(&backup.rdb_format));
     ensure!(
         formats.is_none_or(|(ours, written)| ours.reads(written) || ours.reads_translated(written)),
@@ -166,8 +167,8 @@ mod tests {
         let catalogue: Catalogue =
             serde_json::from_value(json!({ "backups": backups, "ranges": ranges })).unwrap();
         let spec =
-            serde_json::from_value(json!({ "resources": { "limits": { "memory": "512Mi" } } }))
-                .unwrap();
+            json!({ "image": "redis:7.2", "resources": { "limits": { "memory": "512Mi" } } });
+        let spec = serde_json::from_value(spec).unwrap();
         let refusal = |catalogue: &Catalogue, target: &Target| {
             check(catalogue, target, &spec, at("12:00"))
                 .err()
@@ -187,8 +188,10 @@ mod tests {
                 "{target:?}"
             );
         }
-        let valkey = serde_json::from_value(json!({ "image": "valkey/valkey:9.1" })).unwrap();
-        check(&catalogue, &Target::LatestBackup, &valkey, at("12:00")).unwrap();
+        for spec in [json!({ "image": "valkey/valkey:9.1" }), json!({})] {
+            let spec = serde_json::from_value(spec).unwrap();
+            check(&catalogue, &Target::LatestBackup, &spec, at("12:00")).unwrap();
+        }
         let without_archive = Catalogue {
             ranges: Vec::new(),
             ..catalogue
