@@ -150,10 +150,6 @@ fn questions_without_end_keep_nobody_waiting() {
         }
         over.store(true, Ordering::Relaxed);
     });
-    // On a busy machine the noise arrives faster than Duke reads it, so its connections outlast the threads and fill every slot.
-    wait_for("the noise to be read", || {
-        duke.info("connected_clients").as_deref() == Some("1")
-    });
     unharmed(&duke);
     drop((sent, deaf));
 }
@@ -278,7 +274,11 @@ fn a_failover_goes_on_while_strangers_make_noise() {
         }
         master.0.process.kill();
         wait_for("the failover", || master_port() == Some(second));
-        //TMP over.store(true, Ordering::Relaxed);
+        over.store(true, Ordering::Relaxed);
+    });
+    // On a busy machine the noise arrives faster than Duke reads it, so its connections outlast the threads and fill every slot.
+    wait_for("the noise to be read", || {
+        duke.info("connected_clients").as_deref() == Some("1")
     });
     unharmed(&duke);
 }
