@@ -1,4 +1,4 @@
-//! Finds the possible passwords, user names and certificates in a pod's arguments, environment, Secrets and ConfigMaps. They are only
+//! Finds the possible passwords, user names and certificates in a pod's arguments, environment, Secrets and `ConfigMaps`. They are only
 //! candidates: the caller tries them at the server. Pure.
 
 use std::{fmt, sync::LazyLock};
