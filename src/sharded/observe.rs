@@ -347,7 +347,7 @@ mod tests {
                 "apiVersion": "kubernetes.lol/v1",
                 "kind": "Pipeline",
                 "metadata": { "name": format!("shop-s{index}"), "namespace": "tea", "uid": "1", "resourceVersion": "1" },
-                "spec": { "shard": { "parent": "shop", "index": index, "slots": "", "version": 1 } },
+                "spec": { "tls": {}, "shard": { "parent": "shop", "index": index, "slots": "", "version": 1 } },
             });
             let shard = kube::core::DeserializeGuard(Ok(Pipeline::decode_value(&shard).unwrap()));
             caches.pipelines.remember_created(shard);
