@@ -23,8 +23,10 @@ use crate::settings::Settings;
 use crate::status::Status;
 use crate::supervisor::{Memory, Reading};
 
-/// How long the finding that a server may be paused stays valid.
-const CHECK_LIFE: Duration = Duration::from_millis(10);
+/// The longest single pause outside a full sync. A longer delay renews it, so that a pause ends soon after the guard gives it up,
+/// as for a bulk load, whose input the server would go on buffering.
+const PAUSE_MAX: Duration = Duration::from_millis(30);
+const RENEWAL: Duration = Duration::from_millis(10);
 /// The shortest pause right after a delay, during which the guard measures the memory that the released writes used.
 const STEP: Duration = Duration::from_millis(4);
 const RETRY: Duration = Duration::from_millis(100);
@@ -111,6 +113,7 @@ impl Pauses {
             let end = Instant::from_std(reading.paused_until?);
             end.checked_duration_since(Instant::now())
         };
+        let current = || *memory.reading.borrow();
         let (mut checked, mut end) = (None, Instant::now());
         loop {
             let is_due = |it: &Reading| it.paused_until.is_none() || left(it).is_some();
@@ -119,19 +122,25 @@ impl Pauses {
                 return Ok(());
             };
             // The pause after the previous delay has had the same check.
-            if checked.is_none_or(|it: Instant| it.elapsed() > CHECK_LIFE)
+            if checked.is_none_or(|it: Instant| it.elapsed() > RENEWAL)
                 && !master.may_pause().await?
             {
                 return Err(LinkError::Refused(
                     "a pause would harm the server".to_owned(),
                 ));
             }
-            // One pause covers the delay. On a busy node, the renewal of a shorter one would come after it has expired.
-            let (began, delay) = (Instant::now(), left(&due).unwrap_or_default());
-            end = end.max(master.pause(delay).await?);
+            // A full sync has only pauses, so one covers its delay. On a busy node, a renewal would come too late.
+            let is_syncing = memory.activity().is_syncing;
+            let whole = left(&due).filter(|_| is_syncing).unwrap_or_default();
+            // A later delay does not extend this one, so that waiting writes run between the two.
+            let began = Instant::now();
+            while let Some(time) = left(&due).min(left(&current())) {
+                end = end.max(master.pause(time.min(PAUSE_MAX.max(whole))).await?);
+                sleep(RENEWAL.max(whole).min(time)).await;
+            }
             master.resume_at(end).await?;
             // A pipelining client could use megabytes before the guard's next delay arrives, which takes longer on a busy node.
-            end = master.pause(STEP.max(delay / 4)).await?;
+            end = master.pause(STEP.max(whole / 4)).await?;
             checked = master.may_pause().await?.then(Instant::now);
             let next = readings.wait_for(|it| left(it).is_some());
             if timeout_at(end - STEP / 2, next).await.is_err() {
