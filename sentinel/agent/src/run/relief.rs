@@ -87,8 +87,8 @@ impl Relief {
             clients.adjust(self, info, reading.limit).await;
             let is_fragmented = fragmentation.relieve(self, info, reading.limit).await;
             memory.activity().is_fragmented = is_fragmented;
-            if reading.is_exhausted && replica_buffers(info) > reading.limit / 64 {
-                self.disconnect_replica(reading.limit / 64).await;
+            if reading.is_exhausted && replica_buffers(info) > large(reading) {
+                self.disconnect_replica(large(reading)).await;
             }
             let is_busy = reading.has_fork || is_syncing || reading.is_exhausted;
             // Buffers freed by the fork or sync would otherwise take the memory that the next fork needs.
@@ -119,6 +119,8 @@ impl Relief {
         activity.is_master = info.is_master();
         activity.is_loading = info.number("loading") > 0;
         activity.is_syncing = is_syncing;
+        activity.unwritten = unwritten(info, large(reading));
+        activity.has_slow_replica = replica_buffers(info) > large(reading);
         activity.fork_progress = fork_progress(info);
         activity.may_pause = survives_pauses && !is_migrating;
         self.info.send_modify(|it| it.clone_from(info));
@@ -177,6 +179,8 @@ impl Relief {
             buffer >> 20
         );
         self.status.record(Kind::OutputBufferOverrun, detail);
+        // Memory would still look exhausted, which would cost the next replica its link.
+        self.purge().await;
         Some(())
     }
 
@@ -186,6 +190,22 @@ impl Relief {
             debug!(%error, "cannot purge the server's memory");
         }
     }
+}
+
+/// The size from which a buffer matters to the memory limit.
+const fn large(reading: Reading) -> u64 {
+    reading.limit / 64
+}
+
+/// The bytes of an AOF buffer of more than `least` bytes, which the server holds back for up to two seconds while an `fsync` runs.
+/// A buffer that a full disk has refused does not count, because a delay of writes would not empty it.
+fn unwritten(info: &Info, least: u64) -> u64 {
+    let is_held = info.number("aof_pending_bio_fsync") > 0;
+    let is_writable = info.text("aof_last_write_status") == "ok";
+    let bytes = Some(info.number("aof_buffer_length"));
+    bytes
+        .filter(|it| is_held && is_writable && *it > least)
+        .unwrap_or(0)
 }
 
 /// The bytes of the replicas' buffers that exceed the backlog.
@@ -245,6 +265,21 @@ mod tests {
             );
             let found = [false, true].map(|was| has_full_sync(&Info::parse(&text), was));
             assert_eq!(found, [begins, continues], "{other}");
+        }
+    }
+
+    #[test]
+    fn only_a_large_aof_buffer_that_waits_for_an_fsync_is_unwritten() {
+        for (syncs, status, bytes, expected) in [
+            (1, "ok", 900, 900),
+            (1, "ok", 90, 0),
+            (0, "ok", 900, 0),
+            (1, "err", 900, 0),
+        ] {
+            let text = format!(
+                "aof_pending_bio_fsync:{syncs}\r\naof_last_write_status:{status}\r\naof_buffer_length:{bytes}\r\n"
+            );
+            assert_eq!(unwritten(&Info::parse(&text), 100), expected, "{text}");
         }
     }
 

@@ -74,6 +74,10 @@ pub(crate) struct Activity {
     pub(crate) is_catching_up: bool,
     /// The bytes that a replica has received and not applied while it lags.
     pub(crate) lag: u64,
+    /// The bytes of the AOF buffer, if it is large and waits for a slow `fsync`. Otherwise 0.
+    pub(crate) unwritten: u64,
+    /// Whether the master holds so many writes for a replica that disconnecting it would free memory.
+    pub(crate) has_slow_replica: bool,
     /// Whether the server needs time to defragment.
     pub(crate) is_fragmented: bool,
     /// The share of its work that the fork has done.
@@ -224,7 +228,7 @@ impl Memory {
             let action = policy.decide(now, usage, pid, resident, activity);
             let answered = activity.reported.unwrap_or(start).duration_since(start);
             let brakes = policy.brake(now, usage, activity, answered);
-            pause = policy.pause(usage, activity.lag);
+            pause = policy.pause(usage, activity);
             self.publish(Reading {
                 limit: usage.limit,
                 used: usage.used >> 20,

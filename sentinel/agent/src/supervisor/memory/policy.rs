@@ -285,18 +285,17 @@ impl Policy {
         activity: Activity,
     ) -> Option<(Duration, bool)> {
         let pid = self.fork.as_ref().map(|it| it.pid);
-        let needs_pacing = activity.is_syncing || activity.is_fragmented;
-        let is_needed = pid.is_some() || (needs_pacing && is_near(usage));
+        let needs_pacing = activity.is_syncing || activity.is_fragmented || activity.unwritten > 0;
+        // A slow replica delays no write until the agent has to disconnect it, which takes several round trips.
+        let awaits_disconnect = activity.has_slow_replica && is_exhausted(usage);
+        let is_needed = pid.is_some() || (needs_pacing && is_near(usage)) || awaits_disconnect;
         self.pacing.take_if(|it| !is_needed || it.fork != pid);
         if !is_needed {
             return None;
         }
         let sample = Sample {
             at: now,
-            used: self
-                .fork
-                .as_ref()
-                .map_or(usage.used, |it| it.peak(usage, activity.lag)),
+            used: self.peak(usage, activity),
             progress: pid.map_or(0.0, |_| activity.fork_progress),
         };
         let pacing = self.pacing.get_or_insert_with(|| {
@@ -340,14 +339,17 @@ impl Policy {
     }
 
     /// The time until the next sample: too short for the server to use up the free memory, or the part that pacing allows.
-    pub(super) fn pause(&self, usage: Usage, lag: u64) -> Duration {
-        let used = self
-            .fork
-            .as_ref()
-            .map_or(usage.used, |it| it.peak(usage, lag));
+    pub(super) fn pause(&self, usage: Usage, activity: Activity) -> Duration {
+        let used = self.peak(usage, activity);
         let allowance = self.pacing.as_ref().map(|it| it.pace.allowance(used));
         let free = usage.free().min(allowance.unwrap_or(u64::MAX));
         Duration::from_millis((free / BYTES_PER_MILLISECOND).clamp(1, 100))
+    }
+
+    /// The bytes that pacing counts as used. The server copies its whole AOF buffer to make it larger.
+    fn peak(&self, usage: Usage, activity: Activity) -> u64 {
+        let fork = self.fork.as_ref();
+        fork.map_or(usage.used, |it| it.peak(usage, activity.lag)) + activity.unwritten
     }
 }
 

@@ -144,7 +144,7 @@ fn the_guard_works_harder_near_the_limit() {
         let usage = usage(used, 0);
         assert_eq!(
             (
-                Policy::default().pause(usage, 0).as_millis(),
+                Policy::default().pause(usage, master()).as_millis(),
                 is_near(usage)
             ),
             (milliseconds, near)
@@ -172,23 +172,25 @@ fn the_processes_of_an_idle_server_are_not_listed() {
 
 #[test]
 fn writes_are_paced_only_while_work_takes_memory_near_the_limit() {
-    for (name, used, fork, is_syncing, expected) in [
-        ("a fork", [200, 220], Some(7), false, Some(true)),
-        (
-            "a fork with few writes",
-            [200, 202],
-            Some(7),
-            false,
-            Some(false),
-        ),
-        ("a fork with room", [100, 160], Some(7), false, Some(false)),
-        ("a full sync", [200, 220], None, true, Some(true)),
-        ("growing data", [200, 220], None, false, None),
+    let with = |change: fn(&mut Activity)| {
+        let mut activity = master();
+        change(&mut activity);
+        activity
+    };
+    let (idle, sync) = (master(), with(|it| it.is_syncing = true));
+    let disk = with(|it| it.unwritten = 8 * MIB);
+    let replica = with(|it| it.has_slow_replica = true);
+    for (name, used, fork, activity, expected) in [
+        ("a fork", [200, 220], Some(7), idle, Some(true)),
+        ("few writes", [200, 202], Some(7), idle, Some(false)),
+        ("a fork with room", [100, 160], Some(7), idle, Some(false)),
+        ("a full sync", [200, 220], None, sync, Some(true)),
+        ("a slow disk", [200, 201], None, disk, Some(true)),
+        ("a slow disk with room", [100, 140], None, disk, None),
+        ("a slow replica", [200, 239], None, replica, None),
+        ("its disconnect", [241, 243], None, replica, Some(true)),
+        ("growing data", [241, 243], None, idle, None),
     ] {
-        let activity = Activity {
-            is_syncing,
-            ..master()
-        };
         let (mut policy, mut now, mut delayed_until) = (Policy::default(), Duration::ZERO, None);
         for used in used {
             now += Duration::from_millis(10);
