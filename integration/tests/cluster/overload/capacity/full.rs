@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result, bail, ensure};
 use futures::{FutureExt as _, future::LocalBoxFuture};
 use integration::{
     client::load::Load,
@@ -287,15 +287,23 @@ impl<'a> Full<'a> {
         for pod in self.pods().await? {
             ensure!(pod.restarts == 0, "a container has restarted: {pod:?}");
             // A pod that starts or stops may have no agent.
-            if let Ok(page) = self.metrics(&pod).await {
-                ensure!(
-                    sample(&page, OOM_KILLS)? < 1.0,
-                    "{} was OOM-killed",
-                    pod.name
-                );
+            if let Ok(page) = self.metrics(&pod).await
+                && sample(&page, OOM_KILLS)? >= 1.0
+            {
+                let log = self.log_until_kill(&pod.name).await;
+                bail!("{} was OOM-killed:\n{}", pod.name, log.unwrap_or_default());
             }
         }
         Ok(())
+    }
+
+    /// The last lines of a pod's log that lead up to the incident.
+    async fn log_until_kill(&self, pod: &str) -> Option<String> {
+        let words = ["-n", &self.group.scene.namespace, "logs", pod];
+        let log = self.group.bed.kubectl(&words).await.ok()?;
+        let lines: Vec<_> = log.lines().collect();
+        let kill = lines.iter().position(|it| it.contains("OutOfMemory"))?;
+        Some(lines[kill.saturating_sub(15)..=kill].join("\n"))
     }
 
     async fn metrics(&self, pod: &PodView) -> Result<String> {
