@@ -57,12 +57,15 @@ pub(super) fn check(
     };
     let (id, server) = (&backup.id, &backup.server);
     // Without an image, the operator's configuration chooses one, so only the restore itself can tell.
-    let image = spec.image.as_deref().unwrap_or_default();
-    let formats = RdbFormat::of_image(image).zip(RdbFormat::of_header(&backup.rdb_format));
-    ensure!(
-        formats.is_none_or(|(ours, written)| ours.reads(written) || ours.reads_translated(written)),
-        "{image} cannot load backup {id}, which {server} wrote; set spec.pipeline.image to that version or a later one"
-    );
+    if let Some(image) = &spec.image
+        && let Some(ours) = RdbFormat::of_image(image)
+        && let Some(written) = RdbFormat::of_header(&backup.rdb_format)
+    {
+        ensure!(
+            ours.reads(written) || ours.reads_translated(written),
+            "{image} cannot load backup {id}, which {server} wrote; set spec.pipeline.image to that version or a later one"
+        );
+    }
     let limit = spec
         .resources
         .as_ref()
