@@ -85,22 +85,28 @@ pub(super) fn remedy(
         ));
     }
     let mut known = REMEDIES.iter();
-    if let Some((_, remedy)) = known.find(|(known, _)| known.as_str() == reason) {
-        if is_from_chart && *remedy == EDIT {
-            return Some("Correct the Helm values, and run helm upgrade.".to_owned());
-        }
-        let edited = parent.map_or_else(
-            || format!("edit pipeline {name}"),
-            |it| format!("edit shardedpipeline {it}"),
-        );
-        return Some(
-            remedy
-                .replace("edit pipeline {}", &edited)
-                .replace("{}", name),
-        );
+    let (_, remedy) = known.find(|(known, _)| known.as_str() == reason)?;
+    if is_from_chart && *remedy == EDIT {
+        return Some("Correct the Helm values, and run helm upgrade.".to_owned());
     }
-    let passes = PASSING.iter().any(|known| known.as_str() == reason);
-    passes.then(|| "This normally resolves without action.".to_owned())
+    let edited = parent.map_or_else(
+        || format!("edit pipeline {name}"),
+        |it| format!("edit shardedpipeline {it}"),
+    );
+    Some(
+        remedy
+            .replace("edit pipeline {}", &edited)
+            .replace("{}", name),
+    )
+}
+
+/// What to say about a reason that clears by itself, which it cannot while a pod is `stuck`.
+pub(super) fn outlook(reason: &str, stuck: Option<&str>) -> Option<String> {
+    PASSING.iter().find(|known| known.as_str() == reason)?;
+    Some(stuck.map_or_else(
+        || "This normally resolves without action.".to_owned(),
+        |pod| format!("If this persists, fix the problem that is shown for {pod}."),
+    ))
 }
 
 #[cfg(test)]
@@ -112,5 +118,13 @@ mod tests {
         let of_shard = |reason| remedy(reason, "shop-s1", Some("shop"), None, false).unwrap();
         assert!(of_shard("DirectiveRefused").ends_with("kubectl edit shardedpipeline shop"));
         assert!(of_shard("NoMajority").contains("kubectl pipeline logs shop-s1"));
+    }
+
+    #[test]
+    fn only_a_group_without_a_stuck_pod_is_expected_to_recover() {
+        let of_start = |stuck| outlook("PodsStarting", stuck).unwrap();
+        assert!(of_start(None).contains("without action"));
+        assert!(of_start(Some("pipeline-shop-0")).ends_with("shown for pipeline-shop-0."));
+        assert_eq!(outlook("CertificateUnusable", None), None);
     }
 }

@@ -10,7 +10,7 @@ use k8s_openapi::{
 use kube::ResourceExt as _;
 use serde::Serialize;
 
-use super::remedy::{remedy, spent_standby};
+use super::remedy::{outlook, remedy, spent_standby};
 use crate::{
     api::{
         ConditionType, ExternalEndpoint, FollowStage, FollowStatus, Node, Phase, Pipeline,
@@ -265,6 +265,10 @@ impl Overview {
             settling.map(|pod| pod.name.as_str()),
             self.is_from_chart,
         )
+        .or_else(|| {
+            let stuck = self.pods.iter().find(|pod| pod.facts.trouble.is_some());
+            outlook(reason, stuck.map(|pod| pod.name.as_str()))
+        })
     }
 
     /// The remedy as a line of output, or an empty string.
