@@ -106,7 +106,7 @@ async fn column(
     Ok(cells)
 }
 
-/// Replaces a replica with its PVC. Returns the milliseconds from the master's offer of a full sync until the data is loaded.
+/// Replaces a replica and its PVC, if it has one. Returns the milliseconds from the master's offer of a full sync until the data is loaded.
 async fn full_sync(group: &Group<'_>) -> Result<u64> {
     let scene = &group.scene;
     let master = scene.ready(NAME, PATIENCE).await?.master;
@@ -114,9 +114,11 @@ async fn full_sync(group: &Group<'_>) -> Result<u64> {
     let replica = pods
         .find(|it| it.name != master)
         .context("there is no replica")?;
-    Api::<PersistentVolumeClaim>::namespaced(scene.client.clone(), &scene.namespace)
-        .delete(&format!("data-{}", replica.name), &DeleteParams::default())
-        .await?;
+    let claims = Api::<PersistentVolumeClaim>::namespaced(scene.client.clone(), &scene.namespace);
+    let claim = format!("data-{}", replica.name);
+    if claims.get_opt(&claim).await?.is_some() {
+        claims.delete(&claim, &DeleteParams::default()).await?;
+    }
     scene.delete_pod(&replica.name, false).await?;
     let pods = Api::<Pod>::namespaced(scene.client.clone(), &scene.namespace);
     let parameters = LogParams {
