@@ -266,7 +266,8 @@ impl Overview {
             self.is_from_chart,
         )
         .or_else(|| {
-            let stuck = self.pods.iter().find(|pod| pod.facts.trouble.is_some());
+            let mut staying = self.pods.iter().filter(|pod| !pod.facts.terminating);
+            let stuck = staying.find(|pod| pod.facts.trouble.is_some());
             outlook(reason, stuck.map(|pod| pod.name.as_str()))
         })
     }
