@@ -279,8 +279,8 @@ fn delays(now: &GroupView<'_>, sizing: &Sizing, state: &ReconcileState) -> Findi
         ""
     };
     let message = format!(
-        "forks have delayed writes several times within the last hour, because the data leaves them little memory. They need \
-         no delays with a limit of {}; {}{share}",
+        "forks or a slow disk have delayed writes several times within the last hour, because the data leaves little free \
+         memory. Forks need no delays with a limit of {}; {}{share}",
         mebibytes(2 * pod.facts.memory_limit?),
         remedy::more_memory(now.desired),
     );

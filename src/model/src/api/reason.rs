@@ -223,7 +223,7 @@ reasons! {
     NoClientLimit: Itself, Warning, "Clients' buffers have no limit", Caution("Set [`clientsPercent`](overload.md#client-memory)");
     ClientsDisconnected: Itself, Warning, "The master disconnected clients at a buffer limit recently",
         Caution("Fix the client, or [raise the limit](overload.md#client-memory)");
-    WritesDelayed: Itself, Warning, "Forks have [delayed writes](sizing.md#near-the-limit) several times within the last hour",
+    WritesDelayed: Itself, Warning, "Forks or a slow disk have [delayed writes](sizing.md#near-the-limit) several times in the last hour",
         Caution("Raise the memory limit to the size in the message");
     MemoryLow: Itself, Warning, "The master cannot evict, and has reached 85% of `maxmemory`",
         Caution("See the [runbook](runbooks/PipelineMemoryIsLow.md)");

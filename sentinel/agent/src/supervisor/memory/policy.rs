@@ -263,7 +263,9 @@ impl Policy {
         };
         let state = self.fork.as_ref().map_or(State::Current, |it| it.state);
         let has_leaked = has_leaked && state == State::Current;
-        self.pauses_leak |= has_leaked;
+        // A buffer that is copied also grows during a pause, which is no reason to distrust later pauses.
+        let is_work = self.fork.is_some() || activity.is_syncing || activity.is_fragmented;
+        self.pauses_leak |= has_leaked && is_work;
         // A master passes a full sync on from its fork, so that each suspension would make the fork longer.
         let avoids_pauses = self.pauses_leak && activity.is_master && !activity.is_syncing;
         let pauses = activity.may_pause && !avoids_pauses;
@@ -346,10 +348,11 @@ impl Policy {
         Duration::from_millis((free / BYTES_PER_MILLISECOND).clamp(1, 100))
     }
 
-    /// The bytes that pacing counts as used. The server copies its whole AOF buffer to make it larger.
+    /// The bytes that pacing counts as used. The AOF buffer counts twice, because the server copies it to make it larger. During
+    /// a fork it counts once, because the budget that it took would not return after its write.
     fn peak(&self, usage: Usage, activity: Activity) -> u64 {
-        let fork = self.fork.as_ref();
-        fork.map_or(usage.used, |it| it.peak(usage, activity.lag)) + activity.unwritten
+        let (fork, with_copy) = (self.fork.as_ref(), usage.used + activity.unwritten);
+        fork.map_or(with_copy, |it| it.peak(usage, activity.lag))
     }
 }
 

@@ -186,6 +186,8 @@ fn writes_are_paced_only_while_work_takes_memory_near_the_limit() {
         ("a fork with room", [100, 160], Some(7), idle, Some(false)),
         ("a full sync", [200, 220], None, sync, Some(true)),
         ("a slow disk", [200, 201], None, disk, Some(true)),
+        ("its buffer is copied", [200, 210], None, disk, Some(true)),
+        ("with a fork", [200, 201], Some(7), disk, Some(false)),
         ("a slow disk with room", [100, 140], None, disk, None),
         ("a slow replica", [200, 239], None, replica, None),
         ("its disconnect", [241, 243], None, replica, Some(true)),
