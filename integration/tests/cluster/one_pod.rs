@@ -7,7 +7,7 @@ use futures::future::try_join_all;
 use integration::{
     client::run::Writer,
     scene::{PodView, Scene, patiently},
-    servers::REDIS_8_8,
+    servers::{REDIS_8_8, stand_in},
 };
 use serde_json::{Value, json};
 use tokio::time::sleep;
@@ -108,11 +108,15 @@ impl<'a> Loaded<'a> {
     }
 
     async fn update(&self) -> Result<()> {
-        let (group, image) = (&self.group, REDIS_8_8.image);
+        let group = &self.group;
         let before = group.scene.pod(FIRST).await?;
-        group
-            .patch(&json!({ "pipeline": { "image": image } }))
-            .await?;
+        // The operator refuses an image that cannot read the data of another server release.
+        let change = if stand_in()?.is_some() {
+            json!({ "podTemplate": { "metadata": { "annotations": { "updated": "yes" } } } })
+        } else {
+            json!({ "image": REDIS_8_8.image })
+        };
+        group.patch(&json!({ "pipeline": change })).await?;
         ensure!(alone(group).await?.uid != before.uid, "the pod was kept");
         Ok(())
     }
