@@ -46,20 +46,23 @@ fn promote(agent: &Process) {
 
 #[test]
 fn a_crashed_master_returns_as_a_new_replica_and_never_counts_as_master_while_it_loads() {
-    let slow = "key-load-delay 2000\nloading-process-events-interval-bytes 1024\n";
+    // A loading server answers only after each interval of bytes. With these values that is after each key, until the test ends the delay.
+    let slow =
+        "key-load-delay 100000\nloading-process-events-interval-bytes 1024\nrdbcompression no\n";
     let agent = start("shard-crash", slow);
     agent.becomes(503, WAITING);
     promote(&agent);
     agent.becomes(200, "master");
     let id = text(&agent.ask(&["CLUSTER", "MYID"]).unwrap());
     for key in 0..500 {
-        agent.ask(&["SET", &key.to_string(), "value"]);
+        agent.ask(&["SET", &key.to_string(), &"v".repeat(1024)]);
     }
     agent.ask(&["SAVE"]);
     let reigns = || agent.log().matches(r#""role":"master""#).count();
     let before = reigns();
     agent.kill_server();
     agent.becomes(503, "the server is loading its data");
+    agent.ask(&["CONFIG", "SET", "key-load-delay", "0"]);
     agent.becomes(503, WAITING);
     assert_eq!(reigns(), before, "{}", agent.log());
     assert!(!nodes(&agent).contains(&id));
