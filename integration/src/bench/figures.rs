@@ -6,6 +6,7 @@ mod creation;
 mod failover;
 mod group;
 mod idle;
+mod idle_pods;
 mod load;
 mod lost_node;
 mod machine;
@@ -59,6 +60,7 @@ pub struct Plan {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Subject {
     Idle,
+    IdlePods,
     Failover,
     LostNode,
     Routes,
@@ -91,6 +93,7 @@ impl Subject {
         matches!(
             self,
             Self::Idle
+                | Self::IdlePods
                 | Self::Failover
                 | Self::LostNode
                 | Self::Routes
@@ -241,6 +244,7 @@ async fn measure(
     };
     let tables = match subject {
         Subject::Idle => vec![Box::pin(idle::measure(&pods().await?, samples)).await?],
+        Subject::IdlePods => vec![Box::pin(idle_pods::measure(&pods().await?)).await?],
         Subject::Routes => {
             vec![Box::pin(routes::measure(&pods().await?, megabytes * 3 / 4, samples)).await?]
         }

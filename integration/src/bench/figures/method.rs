@@ -14,6 +14,9 @@ const LOST_NODE: &str = "The master's node is partitioned until every client wor
 pub(super) const fn of(subject: Subject) -> &'static str {
     match subject {
         Subject::Idle => "CPU time is that of each process's main thread.",
+        Subject::IdlePods => {
+            "Each pod's cgroup over the same 30 s, with default settings, including probes and the operator's polls."
+        }
         Subject::Clients => {
             "All libraries write at once, every 10 ms, with the [guide's settings](clients.md). Cells are gaps. *Errors* are \
              the writes that raised one in the application, summed for each event."
