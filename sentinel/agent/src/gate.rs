@@ -34,6 +34,7 @@ use tracing::{info, warn};
 use self::config::Config;
 use self::orders::{Login, Orders, View};
 use self::worker::Worker;
+use crate::beat;
 use crate::dukes::Dukes;
 use crate::link::kept::KeptLink;
 use crate::monitor::Monitor;
@@ -106,7 +107,7 @@ impl Gate {
             {
                 warn!(error, "cannot open the gate");
             }
-            sleep(PERIOD).await;
+            sleep(beat::until_next(PERIOD)).await;
         }
     }
 

@@ -38,6 +38,7 @@ use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep, timeout};
 use tracing::{info, warn};
 
 use self::authorisation::Authorisation;
+use crate::beat;
 use crate::dukes::{Dukes, Replicas};
 use crate::link::kept::{KeptLink, PATIENCE};
 use crate::link::{Link, LinkError};
@@ -182,6 +183,7 @@ impl Lease {
                 (0, Some(_)) => RENEWAL.saturating_sub(authorisation.spread()),
                 // A Duke that refuses at once may answer a moment later.
                 (1..=QUICK_RETRIES, _) => TICK,
+                _ if self.dukes.are_absent() => beat::until_next(PATIENCE),
                 _ => PATIENCE,
             };
         }

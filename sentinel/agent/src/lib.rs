@@ -16,6 +16,7 @@
 //! - `shard` gives a server in Cluster mode its identity, and attaches it to the master that the Dukes report.
 //! - `one_pod` stands in for the Dukes in a group of one pod. Only there does the agent promote its server.
 
+mod beat;
 mod dukes;
 mod gate;
 mod handover;

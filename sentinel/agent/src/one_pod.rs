@@ -24,6 +24,7 @@ use tracing::{info, warn};
 
 use self::discovery::Discovery;
 use self::service::Service;
+use crate::beat;
 use crate::dukes::Dukes;
 use crate::lineage::Lineage;
 use crate::link::kept::KeptLink;
@@ -244,7 +245,7 @@ impl OnePod {
                     last_error = error.to_string();
                 }
             }
-            sleep(PERIOD).await;
+            sleep(beat::until_next(PERIOD)).await;
         }
     }
 

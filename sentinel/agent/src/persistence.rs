@@ -21,6 +21,7 @@ use tokio::time::sleep;
 use tracing::{info, warn};
 
 use self::process::{Look, Process, Task};
+use crate::beat;
 use crate::lineage::Keeper;
 use crate::link::kept::KeptLink;
 use crate::supervisor::Supervisor;
@@ -52,7 +53,7 @@ impl Persistence {
                 warn!(%error, "cannot set outdated data files aside; retrying");
             }
             has_failed = result.is_err();
-            sleep(PERIOD).await;
+            sleep(beat::until_next(PERIOD)).await;
         }
     }
 

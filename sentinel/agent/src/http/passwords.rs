@@ -14,6 +14,7 @@ use duke_http::{Page, StatusCode};
 use tokio::time::sleep;
 use tracing::{info, warn};
 
+use crate::beat;
 use crate::link::{LinkError, passwords};
 
 /// The interval between checks of the file.
@@ -61,7 +62,7 @@ impl Passwords {
     pub async fn run(&self) -> ! {
         loop {
             self.look().await;
-            sleep(PERIOD).await;
+            sleep(beat::until_next(PERIOD)).await;
         }
     }
 

@@ -29,6 +29,7 @@ use tracing::{info, warn};
 
 use super::Transport;
 use super::kept::KeptLink;
+use crate::beat;
 
 /// The files in the directory: the certificate, its key, the trusted CAs, and the group's names, one per line.
 const FILES: [&str; 4] = ["tls.crt", "tls.key", "ca.crt", "duke.names"];
@@ -92,7 +93,7 @@ impl Tls {
                     "applied the server's tls-replication setting to Duke connections"
                 );
             }
-            sleep(LOOK).await;
+            sleep(beat::until_next(LOOK)).await;
         }
     }
 

@@ -12,6 +12,7 @@ use tokio::time::sleep;
 use tracing::{info, warn};
 
 use super::Recovery;
+use crate::beat;
 use crate::link::kept::KeptLink;
 
 /// Marks data files that lack writes.
@@ -29,7 +30,7 @@ impl Recovery {
                     known = errors;
                 }
             }
-            sleep(PERIOD).await;
+            sleep(beat::until_next(PERIOD)).await;
         }
     }
 

@@ -14,13 +14,14 @@ use std::time::Duration;
 
 use duke_resp::info::{Info, attribute};
 use tokio::sync::watch;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tracing::debug;
 
 use self::clients::Clients;
 pub(super) use self::forks::Forks;
 use self::fragmentation::Fragmentation;
 pub(super) use self::pauses::Pauses;
+use crate::beat;
 use crate::link::kept::KeptLink;
 use crate::status::{Kind, Status};
 use crate::supervisor::{Reading, Supervisor};
@@ -95,10 +96,11 @@ impl Relief {
             if std::mem::replace(&mut was_busy, is_busy) && !is_busy && reading.is_near {
                 self.purge().await;
             }
-            sleep(PERIOD).await;
+            let earliest = Instant::now() + PERIOD;
             if !(reading.has_fork || is_syncing) {
-                drop(timeout(IDLE_PERIOD, readings.changed()).await);
+                drop(timeout(beat::until_next(IDLE_PERIOD), readings.changed()).await);
             }
+            sleep_until(earliest).await;
         }
     }
 

@@ -10,6 +10,7 @@ use duke_resp::info::field;
 use tokio::time::sleep;
 use tracing::warn;
 
+use crate::beat;
 use crate::link::{LinkError, kept::KeptLink};
 use crate::status::{Kind, Status};
 
@@ -30,8 +31,8 @@ pub(super) async fn run(server: &KeptLink, status: &Status) -> ! {
             .and_then(|it| str::from_utf8(it.as_text()?).ok());
         let pause = match info.and_then(size_and_limit) {
             Some((size, limit)) if size > limit => flush(server, status, size).await,
-            Some(_) => PERIOD,
-            None => IDLE_PERIOD,
+            Some(_) => beat::until_next(PERIOD),
+            None => beat::until_next(IDLE_PERIOD),
         };
         sleep(pause).await;
     }

@@ -17,6 +17,7 @@ use duke_resp::info::field;
 use tokio::time::{Instant, sleep, timeout};
 use tracing::{debug, warn};
 
+use crate::beat;
 use crate::dukes::Dukes;
 use crate::link::{Link, LinkError, orphan};
 use crate::monitor::Monitor;
@@ -92,7 +93,7 @@ impl Stalls {
         loop {
             tokio::select! {
                 error = link.end() => return Err(error),
-                () = sleep(PING_PERIOD) => {}
+                () = sleep(beat::until_next(PING_PERIOD)) => {}
             }
             link.send(&[&["PING"]]).await?;
             tokio::select! {

@@ -13,6 +13,7 @@ use std::time::Duration;
 use tokio::time::sleep;
 use tracing::info;
 
+use crate::beat;
 use crate::link::LinkError;
 use crate::link::kept::KeptLink;
 use crate::settings::Settings;
@@ -44,7 +45,7 @@ impl Users {
     /// Polls the file forever. A change that cannot be applied is retried.
     pub(super) async fn run(mut self) -> ! {
         loop {
-            sleep(PERIOD).await;
+            sleep(beat::until_next(PERIOD)).await;
             if let Ok(text) = fs::read_to_string(&self.file)
                 && text != self.known
                 && self.tell(&text).await.is_ok()

@@ -14,6 +14,8 @@ use tokio::net::unix::pipe::Receiver;
 use tokio::time::sleep;
 use tracing::debug;
 
+use crate::beat;
+
 const PF_EXITING: u32 = 0x4;
 const PF_FORKNOEXEC: u32 = 0x40;
 /// Available since Linux 6.9.
@@ -157,7 +159,7 @@ impl Process {
     /// Waits until the process is large enough for [`Self::exiting`] to pay off. `None` if it is gone first.
     pub(crate) async fn large(&self) -> Option<()> {
         while self.stat()?.resident_pages < LARGE_BYTES / page_size() {
-            sleep(SIZE_PERIOD).await;
+            sleep(beat::until_next(SIZE_PERIOD)).await;
         }
         Some(())
     }

@@ -14,6 +14,7 @@ use tracing::{debug, warn};
 
 use super::report::Report;
 use super::{START_AFTER_MASTER, socket_path};
+use crate::beat;
 use crate::monitor::Monitor;
 use crate::relay::TIME;
 
@@ -82,7 +83,7 @@ async fn send_reports(
         tokio::select! {
             read = stream.read_u8() => { read?; }
             () = monitor.wait_until(|it| it.was_followed != is_needed) => {}
-            () = sleep(PERIOD), if is_needed => {}
+            () = sleep(beat::until_next(PERIOD)), if is_needed => {}
         }
     }
 }

@@ -15,6 +15,7 @@ use tracing::{info, warn};
 
 use self::schedule::{Need, Rewrites};
 use super::{Info, Relief};
+use crate::beat;
 use crate::link::LinkError;
 use crate::peers::Peers;
 use crate::settings::Settings;
@@ -54,7 +55,9 @@ impl Forks {
         let (mut reports, mut process) = (relief.info.subscribe(), Process::default());
         let (memory, mut answered) = (&relief.supervisor.memory, Instant::now());
         loop {
-            let has_news = timeout(TURN / 4, reports.changed()).await.is_ok();
+            let has_news = timeout(beat::until_next(TURN / 4), reports.changed())
+                .await
+                .is_ok();
             let report = reports.borrow_and_update().clone();
             let info = &report;
             if has_news {
