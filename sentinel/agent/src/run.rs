@@ -353,14 +353,13 @@ impl Agent {
             dukes: self.dukes.clone(),
             recovery: self.recovery.clone(),
         };
-        // The script cache's polling keeps this connection open for the others, which may need it at `maxclients`.
+        // The polls of the server's memory keep this connection open for the others, which may need it at `maxclients`.
         let link = Arc::new(KeptLink::new(server.clone(), users.clone()));
-        let status = Arc::clone(&self.status);
         let full_disk = FullDisk {
             server: Arc::clone(&link),
             dukes: self.dukes.clone(),
             peers: Peers::new(self.dukes.clone(), self.settings.port),
-            status: Arc::clone(&status),
+            status: Arc::clone(&self.status),
         };
         let mut guards = JoinSet::new();
         self.relieve_memory(&link, &mut guards);
@@ -379,7 +378,6 @@ impl Agent {
         guards.spawn(async move {
             tokio::select! {
                 never = Box::pin(full_disk.run(&monitor)) => never,
-                never = script_cache::run(&link, &status) => never,
                 never = stale_reads::run(&link, &monitor, &supervisor) => never,
                 never = supervisor.shed_clients(&link) => never,
             }
@@ -412,6 +410,7 @@ impl Agent {
             tokio::select! {
                 never = Box::pin(relief.run()) => never,
                 never = Box::pin(forks.run(&relief)) => never,
+                never = Box::pin(script_cache::run(&relief)) => never,
                 never = Box::pin(relief::lag::run(&relief, &monitor)) => never,
             }
         });

@@ -6,14 +6,16 @@
 
 use std::time::Duration;
 
-use duke_resp::info::field;
+use duke_resp::info::Info;
 use tokio::time::sleep;
 use tracing::warn;
 
+use super::relief::Relief;
 use crate::beat;
 use crate::link::{LinkError, kept::KeptLink};
 use crate::status::{Kind, Status};
 
+/// The interval while the cache changes, or the container has no memory limit.
 const PERIOD: Duration = Duration::from_millis(250);
 /// The interval for a server without `maxmemory`, or one that does not answer.
 const IDLE_PERIOD: Duration = Duration::from_secs(2);
@@ -23,18 +25,34 @@ const LIMIT_MIN: u64 = 4 << 20;
 /// At most this much Lua heap is attributed to each byte of cached scripts.
 const HEAP_PER_CACHED_BYTE: u64 = 15;
 
-pub(super) async fn run(server: &KeptLink, status: &Status) -> ! {
+pub(super) async fn run(relief: &Relief) -> ! {
+    let (server, status) = (&relief.server, &relief.status);
+    let (mut reports, mut previous) = (relief.info.subscribe(), None);
     loop {
         let reply = server.order(&["INFO", "memory"]).await.ok();
-        let info = reply
+        let text = reply
             .as_ref()
             .and_then(|it| str::from_utf8(it.as_text()?).ok());
-        let pause = match info.and_then(size_and_limit) {
-            Some((size, limit)) if size > limit => flush(server, status, size).await,
-            Some(_) => beat::until_next(PERIOD),
-            None => beat::until_next(IDLE_PERIOD),
-        };
-        sleep(pause).await;
+        let found = text.and_then(|it| size_and_limit(&Info::parse(it)));
+        // Under a limit, the server is polled for its memory anyway: each second, and whenever the container grows.
+        let is_guarded = relief.supervisor.memory.reading.borrow().limit > 0;
+        match found {
+            Some((size, limit)) if size > limit => {
+                let pause = flush(server, status, size).await;
+                sleep(pause).await;
+            }
+            Some(_) if is_guarded && found == previous => {
+                reports.mark_unchanged();
+                while reports.changed().await.is_ok() {
+                    if size_and_limit(&reports.borrow_and_update()) != found {
+                        break;
+                    }
+                }
+            }
+            Some(_) => sleep(beat::until_next(PERIOD)).await,
+            None => sleep(beat::until_next(IDLE_PERIOD)).await,
+        }
+        previous = found;
     }
 }
 
@@ -58,8 +76,8 @@ async fn flush(server: &KeptLink, status: &Status, size: u64) -> Duration {
 }
 
 /// The bytes that scripts occupy, and a sixth of `maxmemory`. `None` without `maxmemory`.
-fn size_and_limit(info: &str) -> Option<(u64, u64)> {
-    let bytes = |name| field(info, name)?.parse::<u64>().ok();
+fn size_and_limit(info: &Info) -> Option<(u64, u64)> {
+    let bytes = |name: &str| info.get(name)?.parse::<u64>().ok();
     let maxmemory = bytes("maxmemory").filter(|it| *it > 0)?;
     let (limit, cached) = (
         (maxmemory / 6).max(LIMIT_MIN),
@@ -81,7 +99,7 @@ mod tests {
                 "maxmemory:{}\r\nused_memory_scripts_eval:{cached}\r\nused_memory_vm_eval:{heap}\r\n",
                 64 << 20
             );
-            let (size, limit) = size_and_limit(&info).unwrap();
+            let (size, limit) = size_and_limit(&Info::parse(&info)).unwrap();
             assert_eq!(size > limit, expected, "{info}");
         }
     }
