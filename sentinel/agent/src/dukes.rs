@@ -15,12 +15,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::pin::pin;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use duke_resp::Frame;
-use tokio::sync::Mutex as Turns;
+use tokio::sync::{Mutex as Turns, watch};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -61,7 +60,7 @@ pub(crate) struct Dukes {
     /// The TLS client, if the group has a certificate.
     pub(crate) tls: Option<Arc<Tls>>,
     /// Whether the agent stands in for the Dukes. Their Service then routes to the agent itself.
-    are_absent: Arc<AtomicBool>,
+    are_absent: Arc<watch::Sender<bool>>,
 }
 
 /// Two connections to one Duke, each used by one caller at a time. The second is used while the first awaits a reply, because a new
@@ -96,11 +95,15 @@ impl Dukes {
     }
 
     pub(crate) fn set_absent(&self, are_absent: bool) {
-        self.are_absent.store(are_absent, Ordering::Relaxed);
+        self.are_absent.send_replace(are_absent);
     }
 
     pub(crate) fn are_absent(&self) -> bool {
-        self.are_absent.load(Ordering::Relaxed)
+        *self.are_absent.borrow()
+    }
+
+    pub(crate) async fn wait_until_present(&self) {
+        drop(self.are_absent.subscribe().wait_for(|it| !*it).await);
     }
 
     /// Follows the server's `tls-replication` setting. Returns at once if the group has no certificate.

@@ -19,7 +19,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use serde_json::Value;
-use tokio::time::{Instant, sleep, sleep_until};
+use tokio::sync::Notify;
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tracing::{info, warn};
 
 use self::discovery::Discovery;
@@ -41,6 +42,8 @@ mod session;
 const FILE: &str = "one-pod";
 /// The interval between reads of the file.
 const PERIOD: Duration = Duration::from_millis(250);
+/// The interval while the permission is in effect and the pod is not stopping.
+const GRANTED_PERIOD: Duration = Duration::from_secs(1);
 /// How long Sentinel clients are still answered after a withdrawal. kube-proxy may lead them here for another second.
 const LINGER: Duration = Duration::from_millis(1500);
 /// How long a stopping agent waits for the operator's first request to delay the stop. A drain may evict the leading operator too.
@@ -112,6 +115,8 @@ pub(crate) struct OnePod {
     risks_data: AtomicBool,
     service: Service,
     phase: Mutex<Phase>,
+    /// Signals a change of the phase.
+    advanced: Notify,
 }
 
 impl OnePod {
@@ -129,6 +134,7 @@ impl OnePod {
             risks_data: AtomicBool::new(environment.is_ephemeral),
             service: Service::new(settings.dukes.clone(), environment.control_host.clone()),
             phase: Mutex::new(Phase::Running),
+            advanced: Notify::new(),
         })
     }
 
@@ -141,6 +147,7 @@ impl OnePod {
         let mut phase = self.phase();
         let previous = *phase;
         *phase = previous.max(next);
+        self.advanced.notify_one();
         previous
     }
 
@@ -237,7 +244,9 @@ impl OnePod {
     async fn follow_file(&self, status: &Status) -> ! {
         let (mut discovery, mut last_error) = (None::<Discovery>, String::new());
         loop {
-            match self.apply_file(&mut discovery).await {
+            let applied = self.apply_file(&mut discovery).await;
+            let is_granted = matches!(applied, Ok(Some(OFFERED)));
+            match applied {
                 Ok(stage) => status.set_one_pod(stage),
                 Err(error) if error.to_string() == last_error => {}
                 Err(error) => {
@@ -245,7 +254,11 @@ impl OnePod {
                     last_error = error.to_string();
                 }
             }
-            sleep(beat::until_next(PERIOD)).await;
+            if is_granted {
+                drop(timeout(beat::until_next(GRANTED_PERIOD), self.advanced.notified()).await);
+            } else {
+                sleep(beat::until_next(PERIOD)).await;
+            }
         }
     }
 

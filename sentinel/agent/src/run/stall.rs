@@ -26,6 +26,8 @@ use crate::settings::Server;
 use crate::supervisor::{Process, Supervisor};
 
 const PING_PERIOD: Duration = Duration::from_millis(250);
+/// The interval in a group without Dukes, where a stall only affects readiness, and only after six seconds.
+const LONE_PING_PERIOD: Duration = Duration::from_secs(1);
 /// How long a reply may take before the server counts as stalled, and the interval between reports after that.
 const SAMPLE_PERIOD: Duration = Duration::from_millis(100);
 /// The interval between queries to the Dukes during a master's stall.
@@ -93,7 +95,7 @@ impl Stalls {
         loop {
             tokio::select! {
                 error = link.end() => return Err(error),
-                () = sleep(beat::until_next(PING_PERIOD)) => {}
+                () = self.wait_for_next_ping() => {}
             }
             link.send(&[&["PING"]]).await?;
             tokio::select! {
@@ -110,6 +112,15 @@ impl Stalls {
                 answered = self.replies(&mut link) => answered?,
                 never = self.fence(identity) => never,
             }
+        }
+    }
+
+    async fn wait_for_next_ping(&self) {
+        if self.dukes.are_absent() {
+            let present = self.dukes.wait_until_present();
+            drop(timeout(beat::until_next(LONE_PING_PERIOD), present).await);
+        } else {
+            sleep(beat::until_next(PING_PERIOD)).await;
         }
     }
 
