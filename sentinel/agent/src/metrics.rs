@@ -94,6 +94,11 @@ impl Metrics {
         );
         self.status.gate.register(to);
         self.status.memory.register(to);
+        to.register(
+            "disk_used_bytes",
+            "The size of the data directory",
+            self.status.disk_used.clone(),
+        );
         let build = Info::new([("version", env!("CARGO_PKG_VERSION"))]);
         to.register("build", "The version of this agent", build);
     }

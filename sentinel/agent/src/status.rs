@@ -9,7 +9,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use duke_http::{Page, StatusCode};
-use prometheus_client::metrics::{counter::Counter, family::Family};
+use prometheus_client::metrics::{counter::Counter, family::Family, gauge::Gauge};
 use serde_json::{Value, json};
 use tracing::warn;
 
@@ -17,11 +17,14 @@ use self::gate::GateStatus;
 use self::memory::MemoryStatus;
 use self::turns::Turns;
 
+mod files;
 pub(crate) mod gate;
 mod memory;
 pub(crate) mod turns;
 
 const DISK_PERIOD: Duration = Duration::from_secs(2);
+/// The files are measured once in this many samples of the free space.
+const SAMPLES_PER_SIZE: u8 = 15;
 
 /// The kind of an incident. The variant names are the wire format and the metric's label values.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
@@ -95,6 +98,7 @@ impl Disk {
 #[derive(Debug)]
 pub(crate) struct Status {
     pub(crate) counts: Family<Labels, Counter>,
+    pub(crate) disk_used: Gauge,
     pub(crate) gate: GateStatus,
     pub(crate) memory: MemoryStatus,
     turns: Mutex<Turns>,
@@ -120,6 +124,7 @@ impl Status {
         }
         Self {
             counts,
+            disk_used: Gauge::default(),
             gate: GateStatus::default(),
             memory: MemoryStatus::default(),
             turns: Mutex::default(),
@@ -140,7 +145,7 @@ impl Status {
         self.latest().incidents.contains_key(&kind)
     }
 
-    /// Samples the free space of `folder` on its own thread, because a network volume can hang.
+    /// Samples the free space and the size of `folder` on its own thread, because a network volume can hang.
     pub(crate) fn watch_disk(self: Arc<Self>, folder: PathBuf) -> io::Result<()> {
         let thread = thread::Builder::new().name("disk".to_owned());
         thread.spawn(move || self.sample_disk(&folder)).map(drop)
@@ -148,9 +153,14 @@ impl Status {
 
     fn sample_disk(&self, folder: &Path) -> ! {
         loop {
-            let disk = Disk::of(folder).ok();
-            self.latest().disk = disk;
-            thread::sleep(DISK_PERIOD);
+            for sample in 0..SAMPLES_PER_SIZE {
+                let disk = Disk::of(folder).ok();
+                self.latest().disk = disk;
+                if sample == 0 {
+                    self.disk_used.set(files::size(folder).cast_signed());
+                }
+                thread::sleep(DISK_PERIOD);
+            }
         }
     }
 

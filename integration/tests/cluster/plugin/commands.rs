@@ -183,7 +183,7 @@ async fn a_manifest_applies_without_conflicts_after_the_plugins_changes() -> Res
     group.end().await
 }
 
-/// Checks the group's row in `status -A`. It retries, because an agent that replies late leaves the memory share unknown.
+/// Checks the group's row in `status -A`. It retries, because an agent that replies late leaves the usage unknown.
 async fn is_listed_among_all_groups(group: &Group<'_>) -> Result<()> {
     patiently("the group's row is complete", SETTLE, async || {
         let printed = group.plugin(&["status", "-A", "-o", "json"]).await?;
@@ -194,6 +194,10 @@ async fn is_listed_among_all_groups(group: &Group<'_>) -> Result<()> {
         let row = row.context("the group has no row")?;
         ensure!(row["name"] == "demo" && row["phase"] == "Ready", "{row}");
         ensure!(row["memoryUsedPercent"].is_number(), "{row}");
+        for figure in ["reservedBytes", "usedBytes", "advisedBytesPerPod"] {
+            ensure!(row["memory"][figure].as_u64() > Some(0), "{row}");
+        }
+        ensure!(row["storage"]["usedBytes"].is_number(), "{row}");
         let missing = row["missingProtections"].to_string();
         ensure!(missing.contains("backups"), "{row}");
         Ok(())

@@ -15,6 +15,7 @@ const MINUTE: Duration = Duration::from_mins(1);
 #[derive(Debug, Default)]
 pub(crate) struct MemoryStatus {
     used: Gauge,
+    peak: Gauge,
     max_memory: Gauge,
     limit: Gauge,
     delayed: Counter<f64, AtomicU64>,
@@ -30,6 +31,11 @@ impl MemoryStatus {
             "memory_used_bytes",
             "The server's memory that counts against maxmemory",
             self.used.clone(),
+        );
+        to.register(
+            "memory_peak_bytes",
+            "The highest memory use since the agent started",
+            self.peak.clone(),
         );
         to.register(
             "maxmemory_bytes",
@@ -50,6 +56,7 @@ impl MemoryStatus {
 
     pub(crate) fn set(&self, used: u64, max_memory: u64, limit: u64) {
         self.used.set(used.cast_signed());
+        self.peak.set(self.peak.get().max(used.cast_signed()));
         self.max_memory.set(max_memory.cast_signed());
         self.limit.set(limit.cast_signed());
     }

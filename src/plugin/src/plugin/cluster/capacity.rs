@@ -16,9 +16,11 @@ use crate::{
     },
 };
 
-pub(crate) const REQUESTS_MAX: usize = 32;
+const REQUESTS_MAX: usize = 32;
 /// The time for all agents together, so that a lost node does not hold up the rest of the output.
 const TIMEOUT: Duration = Duration::from_secs(1);
+/// No server holds this many bytes. A page that reports more counts as unknown.
+const IMPLAUSIBLE: u64 = 1 << 46;
 
 /// The metrics pages of agents, by pod.
 #[derive(Debug, Default)]
@@ -48,10 +50,43 @@ async fn ask(client: &Client, namespace: &str, pod: &str) -> Option<String> {
     client.request_text(built).await.ok()
 }
 
-/// One server's data as a percentage of its `maxmemory`. `None` if it has none, or if its agent does not report it.
-pub(crate) async fn read_share(client: &Client, namespace: &str, pod: &str) -> Option<f64> {
-    let (used, most) = memory_in(&ask(client, namespace, pod).await?)?;
-    share_of(used, most)
+/// What one server uses, in bytes.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) struct Usage {
+    /// What counts against `maxmemory`.
+    pub(crate) used: u64,
+    /// The most since the agent started. It is the present use for an agent that does not report it.
+    pub(crate) peak: u64,
+    /// 0 if there is none.
+    pub(crate) max_memory: u64,
+    /// The container's memory limit, or 0 if it has none.
+    pub(crate) limit: u64,
+    /// The size of the data directory, if the agent reports it.
+    pub(crate) files: Option<u64>,
+}
+
+impl Usage {
+    /// `None` if the user may not ask the agent, or if it does not report the memory.
+    pub(crate) async fn read(client: &Client, namespace: &str, pod: &str) -> Option<Self> {
+        Self::parse(&ask(client, namespace, pod).await?)
+    }
+
+    fn parse(page: &str) -> Option<Self> {
+        let bytes = |metric: &str| sample::<u64>(page, metric).filter(|it| *it < IMPLAUSIBLE);
+        let (used, max_memory) = memory_in(page).filter(|it| it.0.max(it.1) < IMPLAUSIBLE)?;
+        Some(Self {
+            used,
+            peak: bytes("duke_agent_memory_peak_bytes").unwrap_or(0).max(used),
+            max_memory,
+            limit: bytes("duke_agent_memory_limit_bytes").unwrap_or(0),
+            files: bytes("duke_agent_disk_used_bytes"),
+        })
+    }
+
+    /// The data as a percentage of `maxmemory`, if there is one.
+    pub(crate) fn percent(&self) -> Option<f64> {
+        share_of(self.used, self.max_memory)
+    }
 }
 
 fn sample<T: FromStr>(page: &str, metric: &str) -> Option<T> {
@@ -173,6 +208,18 @@ mod tests {
             "usedBytes": 356_515_840, "maxMemoryBytes": 419_430_400, "usedPercent": 85.0, "writesDelayedSeconds": 1.25,
         });
         assert_eq!(json!(found), expected);
+    }
+
+    #[test]
+    fn an_older_agent_reports_no_peak_and_no_files() {
+        let older = page(20, 400, "0.0");
+        let usage = Usage::parse(&older).unwrap();
+        assert_eq!((usage.peak, usage.files), (20 << 20, None));
+        let newer =
+            format!("duke_agent_memory_peak_bytes 99000000\nduke_agent_disk_used_bytes 7\n{older}");
+        let usage = Usage::parse(&newer).unwrap();
+        assert_eq!((usage.peak, usage.files), (99_000_000, Some(7)));
+        assert_eq!(Usage::parse(&page(1 << 40, 400, "0.0")), None);
     }
 
     #[test]

@@ -161,7 +161,7 @@ pub(crate) fn spec_of_copy(source: &Pipeline) -> Option<PipelineSpec> {
     Some(spec)
 }
 
-fn volume_size(data: &DataSpec) -> Option<String> {
+pub(crate) fn volume_size(data: &DataSpec) -> Option<String> {
     let storage = data.storage.as_ref()?;
     storage.size.clone().or_else(|| {
         let claim = &storage.persistent_volume_claim.as_ref()?.spec;

@@ -1,4 +1,4 @@
-//! `kubectl pipeline status` for many groups: lists both kinds, and asks the masters' agents how full they are.
+//! `kubectl pipeline status` for many groups: lists both kinds, and asks the masters' agents what they use.
 
 use std::time::Duration;
 
@@ -8,26 +8,29 @@ use jiff::Timestamp;
 use kube::{Client, Resource, api::ListParams};
 use tokio::time::{sleep, timeout};
 
-use self::rows::{Row, Shares};
+use self::rows::{Row, Usages};
 use crate::{
     kubernetes::{decode::Decode, request::Api},
     plugin::{
-        cluster::{
-            Cluster,
-            capacity::{REQUESTS_MAX, read_share},
-        },
+        cluster::{Cluster, capacity::Usage},
         output::{Format, progress::note, say, written},
     },
 };
 
+mod advice;
+mod cost;
 mod rows;
+mod text;
 
 /// The objects in one reply, as for kubectl.
 const PAGE: u32 = 500;
-/// The time for all agents together.
-const DEADLINE: Duration = Duration::from_secs(3);
+/// Each request in flight takes a connection to the API server. This many ask 2,000 agents in time at 250 ms a reply.
+const REQUESTS_MAX: usize = 64;
+/// The time for all agents together, for each [`FLEET`] of them.
+const DEADLINE: Duration = Duration::from_secs(8);
+const FLEET: f64 = 2000.0;
 /// The time for one agent. The worst groups are asked first, and the masters on a lost node must not use up the deadline.
-const REPLY_MAX: Duration = Duration::from_secs(1);
+const REPLY_MAX: Duration = Duration::from_secs(2);
 
 pub(super) async fn run(
     cluster: &Cluster,
@@ -41,9 +44,9 @@ pub(super) async fn run(
     // An installation may lack this CRD.
     let parents = list(client, namespace).await?.unwrap_or_default();
     let mut rows = rows::all(&pipelines, &parents);
-    let shares = Box::pin(read_shares(client, &rows)).await;
-    let unknown = rows::add_shares(&mut rows, &shares);
-    match (output, rows::text(&rows, Timestamp::now()), namespace) {
+    let usages = Box::pin(read_usages(client, &rows)).await;
+    let unknown = rows::add_usages(&mut rows, &usages);
+    match (output, text::of(&rows, Timestamp::now()), namespace) {
         (Some(format), _, _) => say(&written(&rows, format)?)?,
         (None, Some(text), _) => say(&text)?,
         (None, None, None) => note("No groups were found."),
@@ -53,8 +56,8 @@ pub(super) async fn run(
     }
     if unknown > 0 {
         note(&format!(
-            "The memory share is unknown for {unknown} of the groups that have a master. \
-             It requires permission to get pods/proxy, a maxmemory, and an agent that reports it in time."
+            "The usage is unknown for {unknown} of the groups that have a master. \
+             It requires permission to get pods/proxy, and an agent that reports it in time."
         ));
     }
     Ok(())
@@ -95,17 +98,19 @@ where
 }
 
 /// Asks the masters in the order of the rows, until the deadline.
-async fn read_shares(client: &Client, rows: &[Row]) -> Shares {
+async fn read_usages(client: &Client, rows: &[Row]) -> Usages {
     let mut requests = Vec::new();
     for (namespace, pod) in rows.iter().flat_map(Row::masters) {
         requests.push(async move {
-            let reply = Box::pin(read_share(client, &namespace, &pod));
-            let share = timeout(REPLY_MAX, reply).await.ok()??;
-            Some(((namespace, pod), share))
+            let reply = Box::pin(Usage::read(client, &namespace, &pod));
+            let usage = timeout(REPLY_MAX, reply).await.ok()??;
+            Some(((namespace, pod), usage))
         });
     }
+    let count = u32::try_from(requests.len()).unwrap_or(u32::MAX);
+    let deadline = DEADLINE.mul_f64((f64::from(count) / FLEET).max(1.0));
     let replies = stream::iter(requests).buffer_unordered(REQUESTS_MAX);
-    let replies: Vec<_> = replies.take_until(sleep(DEADLINE)).collect().await;
+    let replies: Vec<_> = replies.take_until(sleep(deadline)).collect().await;
     replies.into_iter().flatten().collect()
 }
 

@@ -1,41 +1,40 @@
-//! The table that `status` prints for many groups: one row for each Pipeline or `ShardedPipeline`, worst first. Pure.
+//! The rows that `status` lists for many groups: one for each Pipeline or `ShardedPipeline`, worst first. Pure.
 
 use std::collections::BTreeMap;
 
-use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, Time};
 use kube::{ResourceExt as _, core::DeserializeGuard};
 use serde::Serialize;
 
+use super::cost::{Cost, Reservation};
 use crate::{
     api::{Pipeline, ShardedPipeline},
-    plugin::{
-        cluster::protection::Protections,
-        output::table::{age, table},
-    },
+    plugin::cluster::{capacity::Usage, protection::Protections},
 };
 
 const PIPELINE: &str = "Pipeline";
 const SHARDED: &str = "ShardedPipeline";
 
-/// The percentage of `maxmemory` in use, by namespace and pod.
-pub(super) type Shares = BTreeMap<(String, String), f64>;
+/// What the masters report, by namespace and pod.
+pub(super) type Usages = BTreeMap<(String, String), Usage>;
 
 #[derive(Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct Row {
-    namespace: String,
-    name: String,
+    pub(super) namespace: String,
+    pub(super) name: String,
     kind: &'static str,
-    phase: String,
-    reason: Option<String>,
-    memory_used_percent: Option<f64>,
-    last_backup: Option<Time>,
+    pub(super) phase: String,
+    pub(super) reason: Option<String>,
+    pub(super) memory_used_percent: Option<f64>,
+    #[serde(flatten)]
+    pub(super) cost: Cost,
+    pub(super) last_backup: Option<Time>,
     /// Unknown until the operator has chosen the group's defaults.
-    missing_protections: Option<Vec<&'static str>>,
-    /// Empty unless every shard has a master.
+    pub(super) missing_protections: Option<Vec<&'static str>>,
+    /// One for the Pipeline, or for each shard.
     #[serde(skip)]
-    master_pods: Vec<String>,
+    reservations: Vec<Reservation>,
 }
 
 /// Takes the objects as they are stored. A shard has a row only if its parent is gone or unreadable.
@@ -71,30 +70,23 @@ pub(super) fn all(
     rows
 }
 
-/// Gives each row the share of its fullest master, if those of all its masters are known, and sorts the rows again. Returns how
-/// many rows have masters but no share.
-pub(super) fn add_shares(rows: &mut [Row], shares: &Shares) -> usize {
+/// Gives each row its cost and the share of its fullest master, and sorts the rows again. Returns how many rows have a master
+/// that did not report.
+pub(super) fn add_usages(rows: &mut [Row], usages: &Usages) -> usize {
+    let mut unknown = 0;
     for row in &mut *rows {
-        let own: Option<Vec<f64>> = row.masters().map(|it| shares.get(&it).copied()).collect();
-        row.memory_used_percent = own.and_then(|it| it.into_iter().reduce(f64::max));
+        let parts = row.reservations.iter().map(|it| {
+            let key = it.master.clone().map(|pod| (row.namespace.clone(), pod));
+            (it, key.and_then(|key| usages.get(&key)))
+        });
+        let parts: Vec<_> = parts.collect();
+        let shares: Option<Vec<f64>> = parts.iter().map(|it| it.1?.percent()).collect();
+        row.memory_used_percent = shares.and_then(|it| it.into_iter().reduce(f64::max));
+        row.cost = Cost::of(&parts);
+        unknown += usize::from(row.masters().any(|it| !usages.contains_key(&it)));
     }
     sort(rows);
-    let asked = rows.iter().filter(|it| !it.master_pods.is_empty());
-    asked.filter(|it| it.memory_used_percent.is_none()).count()
-}
-
-/// The table; `None` without rows.
-pub(super) fn text(rows: &[Row], now: Timestamp) -> Option<String> {
-    let headings = [
-        "NAMESPACE",
-        "NAME",
-        "KIND",
-        "HEALTH",
-        "MEMORY",
-        "LAST BACKUP",
-        "MISSING",
-    ];
-    table(headings, rows.iter().map(|row| row.cells(now)))
+    unknown
 }
 
 fn sort(rows: &mut [Row]) {
@@ -120,12 +112,6 @@ fn rank(phase: &str) -> u8 {
         // `Pending`, or a phase of a newer operator.
         _ => 3,
     }
-}
-
-/// The master's name becomes part of a URL, so it must be one of the group's pods.
-fn master(pipeline: &Pipeline) -> Option<String> {
-    let pod = pipeline.status.as_ref()?.master.clone();
-    pod.filter(|it| pipeline.names().ordinal(it).is_some())
 }
 
 /// Takes an effective Pipeline.
@@ -164,10 +150,11 @@ impl Row {
         let phase = status.and_then(|it| Some(it.phase?.as_str()));
         let reason = status.and_then(|it| it.phase_reason.as_deref());
         let backup = status.and_then(|it| it.backup.as_ref()?.backups.first());
+        let effective = pipeline.effective();
         Self {
             last_backup: backup.map(|it| it.time.clone()),
-            missing_protections: missing_protections(&pipeline.effective()),
-            master_pods: master(pipeline).into_iter().collect(),
+            missing_protections: missing_protections(&effective),
+            reservations: vec![Reservation::of(&effective)],
             ..Self::new(PIPELINE, &pipeline.metadata, phase, reason)
         }
     }
@@ -176,51 +163,39 @@ impl Row {
         let status = parent.status.as_ref();
         let phase = status.and_then(|it| it.phase.as_deref());
         let reason = status.and_then(|it| it.phase_reason.as_deref());
-        let masters: Option<Vec<String>> = shards.iter().copied().map(master).collect();
+        let reservations = shards.iter().map(|it| Reservation::of(&it.effective()));
         Self {
             last_backup: status.and_then(|it| it.backup.as_ref()?.last_backup.clone()),
             missing_protections: missing_protections(&parent.effective().as_pipeline()),
-            master_pods: masters.unwrap_or_default(),
+            reservations: reservations.collect(),
             ..Self::new(SHARDED, &parent.metadata, phase, reason)
         }
     }
 
-    /// The namespace and name of each pod to ask for the memory share.
+    /// The namespace and name of each pod to ask for its usage.
     pub(super) fn masters(&self) -> impl Iterator<Item = (String, String)> {
-        let pods = self.master_pods.iter();
-        pods.map(|pod| (self.namespace.clone(), pod.clone()))
-    }
-
-    fn cells(&self, now: Timestamp) -> [String; 7] {
-        let missing = self.missing_protections.as_deref().map(|it| match it {
-            [] => "none".to_owned(),
-            names => names.join(", "),
-        });
-        [
-            Some(self.namespace.clone()),
-            Some(self.name.clone()),
-            Some(self.kind.to_owned()),
-            Some(self.phase.clone()),
-            self.memory_used_percent.map(|it| format!("{it:.0}%")),
-            self.last_backup.as_ref().map(|it| age(it.0, now)),
-            missing,
-        ]
-        .map(|cell| cell.unwrap_or_else(|| "-".to_owned()))
+        let pods = self.reservations.iter().filter_map(|it| it.master.clone());
+        pods.map(|pod| (self.namespace.clone(), pod))
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use jiff::Timestamp;
     use serde_json::{Value, json};
 
     use super::*;
-    use crate::{kubernetes::decode::Decode, plugin::cluster::protection::tests::with_defaults};
+    use crate::{
+        kubernetes::decode::Decode,
+        plugin::{cluster::protection::tests::with_defaults, commands::groups::text},
+    };
 
     const BACKED_UP: &str = "2027-01-01T03:00:00Z";
 
     /// A group in the namespace `tea` with the recorded defaults, whose first pod is the master.
     fn group(name: &str, phase: &str, spec: &Value) -> Value {
         let mut status = with_defaults();
+        status["memory"] = json!({ "maxMemoryBytes": 402 << 20 });
         status["phase"] = json!(phase);
         status["master"] = json!(format!("pipeline-{name}-0"));
         json!({ "metadata": { "namespace": "tea", "name": name }, "spec": spec, "status": status })
@@ -242,18 +217,30 @@ mod tests {
             .collect()
     }
 
-    /// `shares` are those of the first pods of groups in `tea`.
-    fn listed(pipelines: &[Value], parents: &[Value], shares: &[(&str, f64)]) -> Vec<Row> {
+    fn usage(mebibytes: u64) -> Usage {
+        Usage {
+            used: mebibytes << 20,
+            peak: mebibytes << 20,
+            max_memory: 402 << 20,
+            limit: 512 << 20,
+            files: Some(10 << 20),
+        }
+    }
+
+    /// `used` has the mebibytes in the first pods of groups in `tea`.
+    fn listed(pipelines: &[Value], parents: &[Value], used: &[(&str, u64)]) -> Vec<Row> {
         let mut rows = all(&decoded(pipelines), &decoded(parents));
         let pod = |name: &str| ("tea".to_owned(), format!("pipeline-{name}-0"));
-        let shares: Shares = shares.iter().map(|it| (pod(it.0), it.1)).collect();
-        add_shares(&mut rows, &shares);
+        let usages: Usages = used.iter().map(|it| (pod(it.0), usage(it.1))).collect();
+        add_usages(&mut rows, &usages);
         rows
     }
 
     fn lines(rows: &[Row]) -> Vec<String> {
         let now: Timestamp = "2027-01-01T12:00:00Z".parse().unwrap();
-        rows.iter().map(|it| it.cells(now).join("|")).collect()
+        rows.iter()
+            .map(|it| text::cells(it, now).join("|"))
+            .collect()
     }
 
     #[test]
@@ -270,7 +257,7 @@ mod tests {
             group("h", "Degraded", &safe),
             group("i", "FailingOver", &safe),
         ];
-        let rows = listed(&groups, &[], &[("c", 90.0), ("d", 5.0)]);
+        let rows = listed(&groups, &[], &[("c", 90), ("d", 5)]);
         let names: String = rows.iter().map(|it| it.name.as_str()).collect();
         assert_eq!(names, "ihgfedcab");
     }
@@ -309,39 +296,64 @@ mod tests {
         known["status"]["backup"] = json!({ "store": "backups", "backups": backups });
         let new = json!({ "metadata": { "namespace": "tea", "name": "b" }, "spec": {} });
         let broken = group("c", "Ready", &json!({ "pipeline": 1 }));
-        let rows = listed(&[known, new, broken], &[], &[("a", 84.75)]);
+        let rows = listed(&[known, new, broken], &[], &[("a", 201)]);
         let expected = [
-            "tea|c|Pipeline|Unreadable|-|-|-",
-            "tea|b|Pipeline|Pending|-|-|-",
-            "tea|a|Pipeline|Ready|85%|9h|none",
+            "tea|c|Unreadable|-|-|-|-|-|-",
+            "tea|b|Pending|-|-/0|0/0|-|-|-",
+            "tea|a|Ready|50%|603Mi/1536Mi|30Mi/6Gi|512Mi, 2Gi|9h|none",
         ];
         assert_eq!(lines(&rows), expected);
         let expected = json!([{
             "namespace": "tea", "name": "b", "kind": "Pipeline", "phase": "Pending", "reason": null,
             "memoryUsedPercent": null, "lastBackup": null, "missingProtections": null,
+            "memory": { "reservedBytes": 0, "usedBytes": null, "advisedBytesPerPod": null },
+            "storage": { "reservedBytes": 0, "usedBytes": 0, "advisedBytesPerPod": null },
         }, {
             "namespace": "tea", "name": "a", "kind": "Pipeline", "phase": "Ready", "reason": null,
-            "memoryUsedPercent": 84.75, "lastBackup": BACKED_UP, "missingProtections": [],
+            "memoryUsedPercent": 50.0, "lastBackup": BACKED_UP, "missingProtections": [],
+            "memory": { "reservedBytes": 1536 << 20, "usedBytes": 603 << 20, "advisedBytesPerPod": 512 << 20 },
+            "storage": { "reservedBytes": 6_u64 << 30, "usedBytes": 30 << 20, "advisedBytesPerPod": 2_u64 << 30 },
         }]);
         assert_eq!(json!(&rows[1..]), expected);
     }
 
     #[test]
-    fn shards_are_one_row_with_the_share_of_the_fullest() {
+    fn shards_are_one_row_with_their_sums_and_the_advice_for_the_fullest() {
         let mut parent = group("a", "Resharding", &json!({ "template": with_backups() }));
         parent["status"]["backup"] = json!({ "store": "backups", "lastBackup": BACKED_UP });
         let mut orphan = shard("a", 0);
         orphan["metadata"]["namespace"] = json!("coffee");
         let (shards, parents) = ([shard("a", 0), shard("a", 1), orphan], [parent]);
-        let percents = [("a-s0", 20.0), ("a-s1", 70.0)];
+        let used = [("a-s0", 20), ("a-s1", 201)];
         let expected = [
-            "tea|a|ShardedPipeline|Resharding|70%|9h|none",
-            "coffee|a-s0|Pipeline|Ready|-|-|backups",
+            "tea|a|Resharding|50%|663Mi/3Gi|60Mi/12Gi|512Mi, 2Gi|9h|none",
+            "coffee|a-s0|Ready|-|-/1536Mi|-/6Gi|-|-|backups",
         ];
-        assert_eq!(lines(&listed(&shards, &parents, &percents)), expected);
+        assert_eq!(lines(&listed(&shards, &parents, &used)), expected);
         // The shard that did not reply may be the fullest.
-        let rows = listed(&shards, &parents, &percents[..1]);
-        assert!(rows[0].memory_used_percent.is_none());
+        let rows = listed(&shards, &parents, &used[..1]);
+        assert_eq!(lines(&rows)[0], "tea|a|Resharding|-|-/3Gi|-/12Gi|-|9h|none");
+    }
+
+    #[test]
+    fn reasons_and_sums_by_namespace_follow_the_table() {
+        let mut groups = [("a", "Ready"), ("b", "Degraded"), ("c", "Ready")]
+            .map(|it| group(it.0, it.1, &json!({})));
+        groups[0]["status"]["phaseReason"] = json!("readOnly");
+        groups[1]["status"]["phaseReason"] = json!("a replica\nis down");
+        groups[2]["metadata"]["namespace"] = json!("coffee");
+        let rows = listed(&groups, &[], &[("a", 100)]);
+        let printed = text::of(&rows, Timestamp::UNIX_EPOCH).unwrap();
+        let expected = [
+            "",
+            "tea/b is Degraded: a replica is down",
+            "",
+            "NAMESPACE  GROUPS  MEMORY USED  RESERVED  STORAGE USED  RESERVED",
+            "coffee          1            -    1536Mi             -       6Gi",
+            "tea             2       300Mi+       3Gi         30Mi+      12Gi",
+            "(all)           3       300Mi+    4608Mi         30Mi+      18Gi",
+        ];
+        assert_eq!(printed.lines().skip(4).collect::<Vec<_>>(), expected);
     }
 
     #[test]
@@ -361,14 +373,14 @@ mod tests {
         let asked: Vec<_> = rows.iter().flat_map(Row::masters).collect();
         assert_eq!(asked.len(), 2000);
         assert_eq!(asked[0].1, "pipeline-g1234-0");
-        let shares = Shares::from([(asked[0].clone(), 50.0)]);
-        assert_eq!(add_shares(&mut rows, &shares), 1999);
-        let printed = text(&rows, Timestamp::UNIX_EPOCH).unwrap();
-        assert_eq!(printed.lines().count(), 2001);
+        let usages = Usages::from([(asked[0].clone(), usage(50))]);
+        assert_eq!(add_usages(&mut rows, &usages), 1999);
+        let printed = text::of(&rows, Timestamp::UNIX_EPOCH).unwrap();
+        assert_eq!(printed.lines().count(), 2004);
     }
 
     #[test]
     fn no_groups_give_no_table() {
-        assert_eq!(text(&all(&[], &[]), Timestamp::UNIX_EPOCH), None);
+        assert_eq!(text::of(&all(&[], &[]), Timestamp::UNIX_EPOCH), None);
     }
 }
