@@ -104,12 +104,12 @@ pub(super) const fn of(subject: Subject) -> &'static str {
              sample."
         }
         Subject::Fleet => {
-            "One operator manages Pipelines without passwords or volumes on a real API server, with \
+            "One operator manages Pipelines with an empty spec on a real API server, with \
              [modelled pods](testing.md#fleet-benchmark). \
              Each column is one run. It polls an idle group every 5 s at 200 Pipelines, and every 20 s at 2,000."
         }
         Subject::ShardFleet => {
-            "One ShardedPipeline beside as many Pipelines as it has shards, in the same benchmark. Each column is one run."
+            "One ShardedPipeline and as many Pipelines as it has shards, all without the defaults. Each column is one run."
         }
         Subject::Faults => {
             "Each run is eight seconds of kills, freezes and partitions against real processes, with three writers. Six runs \

@@ -21,7 +21,7 @@ const FLEET_ROWS: [(&str, &str); 8] = [
     ("CPU at rest, millicores", "Idle CPU, millicores"),
     ("CPU per poll, ms", "CPU per poll"),
     ("memory at rest, MiB", "Idle memory, MiB"),
-    ("API requests in 30 s at rest", "Idle API requests"),
+    ("API requests at rest", "Idle API requests"),
     ("cold start until quiet, s", "Cold start, seconds"),
     ("failover to labels, ms", "Failover to pod labels"),
     (

@@ -23,7 +23,7 @@ const QUIET: Duration = Duration::from_secs(5);
 const POLL: Duration = Duration::from_millis(100);
 
 pub(super) struct Operator {
-    process: Identity,
+    pub(super) process: Identity,
     started: Instant,
     log: PathBuf,
     audit: BufReader<File>,

@@ -1,6 +1,10 @@
-//! Modelled Redis servers and Dukes, which answer the operator's queries as a bootstrapped, healthy group does.
+//! Modelled Redis servers, agents and Dukes, which answer the operator's queries as a bootstrapped, healthy group does.
 //!
 //! One listener per port serves all groups. The address that a client connects to selects the pod.
+
+mod agent;
+mod config;
+mod tls;
 
 use std::{
     collections::BTreeMap,
@@ -8,10 +12,14 @@ use std::{
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, bail};
 use duke_resp::{Bytes, BytesMut, Frame, Protocol, RequestDecoder, RequestLimit, encode};
-use pipeline_model::api::{
-    AGENT_PORT, CLUSTER_BUS_PORT, DUKE_PORT, MASTER_NAME, REDIS_PORT, ShardSpec, names::Names,
+use pipeline_model::{
+    api::{
+        AGENT_PORT, CLUSTER_BUS_PORT, DUKE_PORT, MASTER_NAME, REDIS_PORT, REDIS_TLS_PORT,
+        ShardSpec, names::Names,
+    },
+    render::tls::Bundle,
 };
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
@@ -19,6 +27,10 @@ use tokio::{
     sync::mpsc::{UnboundedSender, unbounded_channel},
 };
 
+use self::{
+    config::Config,
+    tls::{Acceptors, Stream},
+};
 use crate::progress;
 
 /// The pod numbers of a group's servers, which are also their ordinals.
@@ -30,6 +42,16 @@ const PODS: u32 = 6;
 const FIRST_ADDRESS: u32 = Ipv4Addr::new(100, 64, 128, 1).to_bits();
 /// The replication offset of every server: no client writes.
 const OFFSET: u32 = 1000;
+/// The fields of a Redis 7.2 server's `INFO` that are the same in all modelled servers.
+const INFO: &str = include_str!("servers/info.txt");
+
+/// The files that a group's pods start with.
+pub(super) struct Startup {
+    pub(super) config: String,
+    pub(super) acl: String,
+    pub(super) duke_config: String,
+    pub(super) tls: Option<Bundle>,
+}
 
 /// All groups, by index.
 #[derive(Clone, Default)]
@@ -39,6 +61,9 @@ pub(super) struct Group {
     pub(super) names: Names,
     index: u16,
     acl: Frame,
+    /// The names and values of the settings in `DUKE STATUS`, separated by spaces.
+    duke_settings: String,
+    tls: Option<Acceptors>,
     /// Present if the groups are the shards of one cluster.
     shard: Option<Box<ShardSpec>>,
     state: Mutex<State>,
@@ -49,9 +74,9 @@ struct State {
     epoch: u16,
     is_unreachable: bool,
     polls: u32,
-    /// The reply to `INFO` or `DUKE STATUS`, by pod. Prepared once per epoch to leave the CPU to the operator.
+    /// The reply to `INFO` or `DUKE STATUS`, by pod. Prepared at each change to leave the CPU to the operator.
     reports: Vec<Frame>,
-    config: [BTreeMap<Bytes, Bytes>; DATA.len()],
+    config: [Config; DATA.len()],
     subscribers: Vec<UnboundedSender<Frame>>,
 }
 
@@ -69,11 +94,24 @@ fn master_in(epoch: u16) -> u16 {
     DATA[usize::from(epoch) % DATA.len()]
 }
 
+fn duke_settings(startup: &Startup) -> String {
+    let lines = startup.duke_config.lines();
+    let options = lines.filter_map(|line| line.strip_prefix("sentinel "));
+    let mut settings: Vec<String> = options
+        .map(|it| it.replace(&format!(" {MASTER_NAME} "), " "))
+        .collect();
+    if let Some(bundle) = &startup.tls {
+        let [_, (_, certificate), _] = bundle.files();
+        settings.push(format!("certificate {certificate} tls-auth-clients no"));
+    }
+    settings.join(" ")
+}
+
 impl Servers {
     /// Starts the listeners, which run until the process exits.
     pub(super) fn listen() -> Result<Self> {
         let servers = Self::default();
-        for port in [REDIS_PORT, DUKE_PORT, AGENT_PORT] {
+        for port in [REDIS_PORT, REDIS_TLS_PORT, DUKE_PORT, AGENT_PORT] {
             let socket = TcpSocket::new_v4()?;
             socket.bind((Ipv4Addr::UNSPECIFIED, port).into())?;
             tokio::spawn(servers.clone().accept(socket.listen(4096)?));
@@ -81,32 +119,36 @@ impl Servers {
         Ok(servers)
     }
 
-    /// Adds a group whose servers started with this `redis.conf` and ACL file.
     pub(super) fn add(
         &self,
         index: u16,
         names: Names,
         shard: Option<Box<ShardSpec>>,
-        config: &str,
-        acl: &str,
-    ) -> Arc<Group> {
-        let directives = config.lines().filter_map(|line| line.split_once(' '));
-        let config =
-            directives.map(|(key, value)| (key.to_owned().into(), value.to_owned().into()));
+        startup: &Startup,
+    ) -> Result<Arc<Group>> {
+        let (mut config, mut tls) = (Config::parse(&startup.config), None);
+        if let Some(bundle) = &startup.tls {
+            for (key, value) in bundle.files().into_iter().chain(bundle.switches()) {
+                config.set(key, &value);
+            }
+            tls = Some(Acceptors::new(&bundle.certificate)?);
+        }
         let state = State {
-            config: DATA.map(|_| config.clone().collect()),
+            config: DATA.map(|_| config.clone()),
             ..State::default()
         };
         let group = Arc::new(Group {
             names,
             index,
-            acl: Frame::command(acl.lines().map(str::to_owned)),
+            acl: Frame::command(startup.acl.lines().map(str::to_owned)),
+            duke_settings: duke_settings(startup),
+            tls,
             shard,
             state: Mutex::new(state),
         });
         group.elect_next();
         lock(&self.0).insert(index, Arc::clone(&group));
-        group
+        Ok(group)
     }
 
     pub(super) fn groups(&self) -> Vec<Arc<Group>> {
@@ -160,7 +202,33 @@ impl Servers {
         let number = ip.to_bits().wrapping_sub(FIRST_ADDRESS);
         let group = lock(&self.0).get(&(number / PODS).try_into()?).cloned();
         let group = group.context("no pod has this address")?;
-        let pod = usize::try_from(number % PODS)?;
+        let pod = u16::try_from(number % PODS)?;
+        let mut first = [0];
+        stream.peek(&mut first).await?;
+        if group.is_unreachable() {
+            tokio::io::copy(&mut stream, &mut tokio::io::sink()).await?;
+            return Ok(());
+        }
+        let is_agent = local.port() == AGENT_PORT;
+        let stream: Box<dyn Stream> = match &group.tls {
+            Some(acceptors) if first == [tls::HANDSHAKE] => {
+                acceptors.accept(stream, is_agent).await?
+            }
+            Some(_) | None => Box::new(stream),
+        };
+        if is_agent {
+            agent::serve(stream, &group, pod).await
+        } else {
+            self.serve_commands(stream, &group, pod).await
+        }
+    }
+
+    async fn serve_commands(
+        &self,
+        mut stream: Box<dyn Stream>,
+        group: &Group,
+        pod: u16,
+    ) -> Result<()> {
         let (subscriber, mut events) = unbounded_channel();
         let mut decoder = RequestDecoder::new(RequestLimit::default());
         let (mut input, mut output) = (BytesMut::with_capacity(1024), BytesMut::new());
@@ -169,19 +237,19 @@ impl Servers {
                 read = stream.read_buf(&mut input) => if read? == 0 { return Ok(()) },
                 Some(event) = events.recv() => encode(&event, Protocol::Resp2, &mut output),
             }
-            if lock(&group.state).is_unreachable {
+            if group.is_unreachable() {
                 continue;
             }
-            ensure!(local.port() != AGENT_PORT, "agents are not modelled");
             while let Some(words) = decoder.decode(&mut input)? {
                 if words == ["CLUSTER", "NODES"] {
-                    let nodes = self.cluster_nodes(ip);
+                    let nodes = self.cluster_nodes(group.address(pod));
                     encode(&nodes, Protocol::Resp2, &mut output);
                 } else {
                     group.answer(pod, &words, &subscriber, &mut output);
                 }
             }
             stream.write_all_buf(&mut output).await?;
+            stream.flush().await?;
         }
     }
 }
@@ -199,6 +267,10 @@ impl Group {
         master_in(lock(&self.state).epoch + 1)
     }
 
+    fn is_unreachable(&self) -> bool {
+        lock(&self.state).is_unreachable
+    }
+
     /// An unreachable group answers nothing, so the operator's queries time out.
     pub(super) fn set_unreachable(&self, is_unreachable: bool) {
         lock(&self.state).is_unreachable = is_unreachable;
@@ -209,7 +281,7 @@ impl Group {
         let mut state = lock(&self.state);
         let epoch = state.epoch + 1;
         let [from, to] = [state.epoch, epoch].map(|it| self.address(master_in(it)));
-        let servers = DATA.map(|pod| self.info(pod, epoch));
+        let servers = DATA.map(|pod| self.info(pod, epoch, &state.config[usize::from(pod)]));
         let dukes = DUKES.map(|pod| self.duke_status(pod, epoch));
         state.epoch = epoch;
         state.reports = servers.into_iter().chain(dukes).collect();
@@ -223,7 +295,7 @@ impl Group {
 
     fn answer(
         &self,
-        pod: usize,
+        pod: u16,
         words: &[Bytes],
         subscriber: &UnboundedSender<Frame>,
         output: &mut BytesMut,
@@ -231,21 +303,22 @@ impl Group {
         let mut state = lock(&self.state);
         let mut reply = |frame: &Frame| encode(frame, Protocol::Resp2, output);
         let word = |at: usize| words.get(at).map_or(&[][..], |word| word);
+        let place = usize::from(pod);
         match (word(0), word(1), words) {
-            (b"AUTH", ..) => reply(&Frame::ok()),
+            (b"AUTH", ..) | (b"CLIENT", b"NO-EVICT", _) => reply(&Frame::ok()),
             (b"PING", ..) => reply(&row("pong,")),
             (b"INFO", ..) | (b"DUKE", b"STATUS", _) => {
                 state.polls += u32::from(pod == 0);
-                reply(&state.reports[pod]);
+                reply(&state.reports[place]);
             }
             (b"CLUSTER", b"INFO", _) => reply(&Frame::bulk("cluster_state:ok\r\n")),
             (b"ACL", b"LIST", _) => reply(&self.acl),
-            (b"CONFIG", b"GET", [_, _, keys @ ..]) => {
-                let pair = |key: &Bytes| Some([key.clone(), state.config[pod].get(key)?.clone()]);
-                reply(&Frame::command(keys.iter().filter_map(pair).flatten()));
-            }
+            (b"CONFIG", b"GET", [_, _, keys @ ..]) => reply(&state.config[place].reply(keys)),
             (b"CONFIG", b"SET", [_, _, key, value]) => {
-                state.config[pod].insert(key.clone(), value.clone());
+                let [key, value] = [key, value].map(|it| String::from_utf8_lossy(it).into_owned());
+                state.config[place].set(&key, &value);
+                let info = self.info(pod, state.epoch, &state.config[place]);
+                state.reports[place] = info;
                 reply(&Frame::ok());
             }
             (b"SUBSCRIBE", _, [_, channels @ ..]) => {
@@ -284,17 +357,18 @@ impl Group {
         )
     }
 
-    fn info(&self, pod: u16, epoch: u16) -> Frame {
+    fn info(&self, pod: u16, epoch: u16, config: &Config) -> Frame {
         let master = master_in(epoch);
         let version = match self.shard {
             Some(_) => "8.8.0 cluster_enabled:1",
-            None => "7.0.15",
+            None => "7.2.17 cluster_enabled:0",
         };
         let mut fields = vec![format!(
-            "redis_version:{version} run_id:{} loading:0 connected_clients:5 maxclients:10000 used_memory:1048576 \
-             master_replid:{epoch:040x} master_replid2:{:040x} master_repl_offset:{OFFSET} second_repl_offset:{} \
-             db0:keys=10,expires=0,avg_ttl=0",
+            "redis_version:{version} run_id:{} maxmemory:{} aof_enabled:{} \
+             master_replid:{epoch:040x} master_replid2:{:040x} master_repl_offset:{OFFSET} second_repl_offset:{}",
             self.run_id(pod),
+            config.get("maxmemory"),
+            u8::from(config.get("appendonly") == "yes"),
             epoch - 1,
             OFFSET + 1,
         )];
@@ -307,13 +381,23 @@ impl Group {
             }));
         } else {
             fields.push(format!(
-                "role:slave master_host:{} master_port:{REDIS_PORT} master_link_status:up slave_repl_offset:{OFFSET}",
-                self.address(master)
+                "role:slave master_host:{} master_port:{} master_link_status:up master_last_io_seconds_ago:0 \
+                 master_sync_in_progress:0 slave_read_repl_offset:{OFFSET} slave_repl_offset:{OFFSET} slave_priority:100 \
+                 slave_read_only:1 replica_announced:1 connected_slaves:0",
+                self.address(master),
+                self.replication_port(),
             ));
         }
-        // A real reply has about this many more fields, which the operator has to parse.
-        fields.extend((0..160).map(|at| format!("unused_statistic_{at}:0")));
-        Frame::bulk(fields.join(" ").replace(' ', "\r\n"))
+        let fields = fields.join(" ").replace(' ', "\n");
+        Frame::bulk(format!("{INFO}{fields}\n").replace('\n', "\r\n"))
+    }
+
+    fn replication_port(&self) -> u16 {
+        if self.tls.is_some() {
+            REDIS_TLS_PORT
+        } else {
+            REDIS_PORT
+        }
     }
 
     fn duke_status(&self, pod: u16, epoch: u16) -> Frame {
@@ -334,8 +418,10 @@ impl Group {
         let mut scalars = format!(
             "myid {} memory yes generation 1 current-epoch {epoch} config-epoch {epoch} master-ip {master} \
              master-port {REDIS_PORT} flags master failover-state none awaits-request 0 \
-             roster 1.1.0 roster-in-force yes nodes-version 1 quorum 2",
-            self.run_id(pod)
+             roster 1.1.0 roster-in-force yes nodes-version 1 quorum 2 leader-epoch {epoch} \
+             passwords 0123456789abcdef witnesses 0 automatic-failover yes {}",
+            self.run_id(pod),
+            self.duke_settings,
         );
         if let Some(shard) = &self.shard {
             scalars = format!(
@@ -344,7 +430,13 @@ impl Group {
             );
         }
         let scalars = scalars.split(' ').map(|it| Frame::bulk(it.to_owned()));
-        let tables = [("members", members), ("nodes", nodes)].into_iter();
+        let electors = DUKES.map(|duke| Frame::bulk(self.run_id(duke)));
+        let tables = [
+            ("electors", electors),
+            ("members", members),
+            ("nodes", nodes),
+        ]
+        .into_iter();
         let tables = tables.flat_map(|(key, rows)| [Frame::bulk(key), Frame::Array(rows.into())]);
         Frame::Array(scalars.chain(tables).collect())
     }

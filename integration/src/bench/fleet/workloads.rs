@@ -2,14 +2,14 @@
 //!
 //! Pods exist before the operator first sees their Pipeline. That skips the writes of a bootstrap, which is not measured.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use anyhow::{Context, Result};
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use jiff::Timestamp;
 use k8s_openapi::api::{
     apps::v1::{Deployment, StatefulSet},
-    core::v1::{Pod, PodTemplateSpec, Secret},
+    core::v1::{PersistentVolumeClaim, Pod, PodTemplateSpec, Secret},
     discovery::v1::EndpointSlice,
 };
 use kube::{
@@ -19,19 +19,20 @@ use kube::{
 };
 use pipeline_model::{
     api::{
-        Pipeline, PipelineSpec, REDIS_PORT,
+        Pipeline, REDIS_PORT,
         access::ClientAccess,
+        defaults::Record,
         label::{self, Component},
     },
     controller::resolve::{Defaults, resolve},
-    render::{self, Known, Passwords, RANDOM_BYTES, server_config, service, tls, user},
+    render::{self, Known, Passwords, duke_config, server_config, service, tls, user},
 };
 use serde_json::{Value, json};
 use tokio::time::{Instant, timeout, timeout_at};
 
 use super::{
-    TIMEOUT,
-    servers::{DATA, DUKES, Group, Servers},
+    TIMEOUT, protections,
+    servers::{DATA, DUKES, Group, Servers, Startup},
 };
 
 pub(super) const NAMESPACE: &str = "default";
@@ -42,7 +43,7 @@ const CONCURRENCY: usize = 16;
 /// The HTTP method and content type of a write.
 type Verb = (&'static str, &'static str);
 pub(super) const CREATE: Verb = ("POST", "application/json");
-const MERGE: Verb = ("PATCH", "application/merge-patch+json");
+pub(super) const MERGE: Verb = ("PATCH", "application/merge-patch+json");
 const APPLY: Verb = ("PATCH", "application/apply-patch+yaml");
 
 /// Sends a write and returns the reply unparsed, because parsing is slow in an unoptimised testbed.
@@ -62,7 +63,7 @@ pub(super) async fn write(
     reply.with_context(what)?.with_context(what)
 }
 
-fn path<K: Resource<DynamicType = ()>>() -> String {
+pub(super) fn path<K: Resource<DynamicType = ()>>() -> String {
     K::url_path(&(), Some(NAMESPACE))
 }
 
@@ -79,26 +80,40 @@ pub(super) fn watch<K: Resource<DynamicType = ()>>(
     changes.filter_map(async |change| change.ok()).boxed()
 }
 
-/// Adds groups until there are `size`.
-pub(super) async fn grow(client: &Client, servers: &Servers, size: u16) -> Result<()> {
+/// Adds groups until there are `size`. Plain groups decline the defaults.
+pub(super) async fn grow(
+    client: &Client,
+    servers: &Servers,
+    size: u16,
+    is_plain: bool,
+) -> Result<()> {
     stream::iter(u16::try_from(servers.groups().len())?..size)
-        .map(|index| Box::pin(create(client, servers, index)))
+        .map(|index| Box::pin(create(client, servers, index, is_plain)))
         .buffer_unordered(CONCURRENCY)
         .try_collect()
         .await
 }
 
-async fn create(client: &Client, servers: &Servers, index: u16) -> Result<()> {
+async fn create(client: &Client, servers: &Servers, index: u16, is_plain: bool) -> Result<()> {
     let name = format!("g{index}");
-    let mut pipeline = json!(Pipeline::new(&name, PipelineSpec::default()));
-    // The modelled servers have no volumes, and no password for clients.
-    pipeline["metadata"] = crate::scene::without_defaults(&name);
-    let stored = write(client, CREATE, &path::<Pipeline>(), &pipeline).await?;
-    let pipeline = serde_json::from_str(&stored)?;
+    let mut manifest = json!({ "apiVersion": "kubernetes.lol/v1", "kind": "Pipeline", "metadata": { "name": name }, "spec": {} });
+    if is_plain {
+        manifest["metadata"] = crate::scene::without_defaults(&name);
+    }
+    let stored = write(client, CREATE, &path::<Pipeline>(), &manifest).await?;
+    let mut pipeline: Pipeline = serde_json::from_str(&stored)?;
+    if !is_plain {
+        // The rendered objects carry the record, from which the operator reads the group's defaults.
+        let record = Record::for_new_group(&pipeline.spec).text();
+        pipeline
+            .annotations_mut()
+            .extend(record.map(|it| (label::DEFAULTS.to_owned(), it)));
+        pipeline = pipeline.as_new_group();
+    }
     Box::pin(start_group(client, servers, index, &pipeline, None)).await
 }
 
-/// Starts the pods and modelled servers of a stored Pipeline. It creates the users Secret unless that is passed.
+/// Starts the pods and modelled servers of a stored Pipeline with its effective spec. It creates the users Secret unless that is passed.
 pub(super) async fn start_group(
     client: &Client,
     servers: &Servers,
@@ -108,21 +123,36 @@ pub(super) async fn start_group(
 ) -> Result<()> {
     let resolved = resolve(pipeline, &Defaults::default());
     let resolved = resolved.ok().context("the default spec is invalid")?;
-    let passwords = Passwords::complete(Known::default(), &[1; RANDOM_BYTES]);
-    let objects = render::objects(&resolved, &passwords, &ClientAccess::Open, &BTreeMap::new());
+    let passwords = Passwords::complete(Known::default(), &rand::random());
+    let clients = if pipeline.spec.auth.is_some() {
+        passwords.access(user::Identity::Client)
+    } else {
+        ClientAccess::Open
+    };
+    let objects = render::objects(&resolved, &passwords, &clients, &BTreeMap::new());
     if users.is_none() {
         write(client, CREATE, &path::<Secret>(), &json!(objects.users)).await?;
     }
     let users = users.unwrap_or(&objects.users);
     let file = |key| tls::text(users, key).with_context(|| format!("the users Secret lacks {key}"));
-    let config = server_config::text(&resolved.data) + &file(user::REPLICATION_CONF)?;
-    let (acl, shard) = (file(user::USERS_ACL)?, pipeline.spec.shard.clone());
-    let group = servers.add(index, resolved.names, shard, &config, &acl);
+    let bundle = match &objects.client {
+        Some(password) => Some(Box::pin(protections::create(client, &resolved, password)).await?),
+        None => None,
+    };
+    let startup = Startup {
+        config: server_config::text(&resolved.data) + &file(user::REPLICATION_CONF)?,
+        acl: file(user::USERS_ACL)?,
+        duke_config: duke_config::text(&resolved, bundle.as_ref().map(|it| it.encryption)),
+        tls: bundle,
+    };
+    let group = servers.add(index, resolved.names, pipeline.spec.shard.clone(), &startup)?;
+    let data = &objects.stateful_set.spec;
+    let claim = data.volume_claim_templates.iter().flatten().next();
     for pod in DATA {
-        run_pod(client, &group, pod, &objects.stateful_set.spec.template).await?;
+        run_pod(client, &group, pod, &data.template, claim).await?;
     }
     for pod in DUKES {
-        run_pod(client, &group, pod, &objects.deployment.spec.template).await?;
+        run_pod(client, &group, pod, &objects.deployment.spec.template, None).await?;
     }
     select_master(client, &group).await
 }
@@ -132,6 +162,7 @@ async fn run_pod(
     group: &Group,
     number: u16,
     template: &PodTemplateSpec,
+    claim: Option<&PersistentVolumeClaim>,
 ) -> Result<()> {
     let (name, role) = if DUKES.contains(&number) {
         (format!("{}-{number}", group.names.duke()), label::ROLE_DUKE)
@@ -145,12 +176,28 @@ async fn run_pod(
     pod["metadata"]["labels"][label::ROLE] = json!(role);
     pod["metadata"]["labels"]["controller-revision-hash"] = json!(REVISION);
     pod["spec"]["nodeName"] = json!(format!("node-{}", number % 3));
+    if let Some(claim) = claim {
+        let volume = protections::bind_claim(client, &group.names, &name, claim).await?;
+        let volumes = pod["spec"]["volumes"].as_array_mut();
+        volumes.context("a data pod has volumes")?.push(volume);
+    }
     write(client, CREATE, &path::<Pod>(), &pod).await?;
 
     let now = Timestamp::now().to_string();
     let statuses = |key: &str, state: Value| -> Value {
         let containers = pod["spec"][key].as_array().into_iter().flatten();
-        containers.map(|it| json!({ "name": it["name"], "image": it["image"], "ready": true, "state": state })).collect()
+        let status = |it: &Value| {
+            let id = format!(
+                "{:032x}{:032x}",
+                rand::random::<u128>(),
+                rand::random::<u128>()
+            );
+            json!({
+                "name": it["name"], "image": it["image"], "imageID": it["image"], "containerID": format!("containerd://{id}"),
+                "ready": true, "started": true, "state": state, "resources": it["resources"], "volumeMounts": it["volumeMounts"],
+            })
+        };
+        containers.map(status).collect()
     };
     let conditions = ["PodScheduled", "Initialized", "ContainersReady", "Ready"]
         .map(|kind| json!({ "type": kind, "status": "True", "lastTransitionTime": now }));
@@ -180,26 +227,47 @@ pub(super) async fn select_master(client: &Client, group: &Group) -> Result<()> 
     write(client, APPLY, &path, &slice).await.map(drop)
 }
 
+/// What keeps a group with this status from being measured.
+fn trouble(status: &Value) -> Option<String> {
+    if status["phase"] != "Ready" {
+        return Some(format!(
+            "has the phase {}: {}",
+            status["phase"], status["phaseReason"]
+        ));
+    }
+    let mut conditions = status["conditions"].as_array()?.iter();
+    let condition = conditions.find(|it| it["type"] == "MemorySafe" && it["status"] != "True")?;
+    Some(format!(
+        "is Ready, but not MemorySafe: {}",
+        condition["message"]
+    ))
+}
+
 /// Reports each StatefulSet and Deployment as rolled out, until `size` Pipelines are Ready.
 pub(super) async fn until_ready(client: &Client, size: u16) -> Result<()> {
     let all_ready = async {
         let mut pipelines = watch::<Pipeline>(client, watcher::Config::default());
-        let (mut ready, mut reason) = (BTreeSet::new(), Value::Null);
-        let (mut most, mut deadline) = (0, Instant::now() + TIMEOUT);
-        while ready.len() < size.into() {
+        // The groups that have a status.
+        let mut troubles = BTreeMap::<String, Option<String>>::new();
+        let (mut ready, mut most, mut deadline) = (0, 0, Instant::now() + TIMEOUT);
+        while ready < usize::from(size) {
             let next = timeout_at(deadline, pipelines.next()).await;
-            let next =
-                next.with_context(|| format!("{} of {size} are Ready: {reason}", ready.len()))?;
+            let next = next.with_context(|| {
+                let mut all = troubles.iter();
+                let first = all.find_map(|(name, why)| Some(format!("{name} {}", why.as_ref()?)));
+                let first = first.as_deref().unwrap_or("the others have no status");
+                format!("{ready} of {size} are Ready; {first}")
+            })?;
             let pipeline = next.context("the watch ended")?;
-            let status = &pipeline.data["status"];
-            if status["phase"] == "Ready" {
-                ready.insert(pipeline.name_any());
-            } else {
-                ready.remove(&pipeline.name_any());
-                reason = status["phaseReason"].clone();
-            }
-            if ready.len() > most {
-                (most, deadline) = (ready.len(), Instant::now() + TIMEOUT);
+            let Some(status) = pipeline.data.get("status") else {
+                continue;
+            };
+            let found = trouble(status);
+            ready += usize::from(found.is_none());
+            let before = troubles.insert(pipeline.name_any(), found);
+            ready -= usize::from(before.is_some_and(|it| it.is_none()));
+            if troubles.len() + ready > most {
+                (most, deadline) = (troubles.len() + ready, Instant::now() + TIMEOUT);
             }
         }
         Ok(())
