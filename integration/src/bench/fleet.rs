@@ -9,6 +9,7 @@ mod operator;
 mod plugin;
 mod protections;
 mod reconnector;
+mod requests;
 mod servers;
 mod shards;
 mod workloads;

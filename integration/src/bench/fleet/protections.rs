@@ -21,7 +21,7 @@ use pipeline_model::{
 };
 use serde_json::{Value, json};
 
-use super::workloads::{CREATE, MERGE, NAMESPACE, path, write};
+use super::requests::{CREATE, MERGE, NAMESPACE, path, write};
 
 /// The operator writes these into the configuration of a new group. Without them it would not size running servers.
 const MARKERS: &str = "# The operator limits this group's clients.

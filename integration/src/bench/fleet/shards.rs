@@ -9,8 +9,9 @@ use serde_json::json;
 use super::{
     TIMEOUT,
     operator::Operator,
+    requests::{self, CREATE, NAMESPACE},
     servers::Servers,
-    workloads::{self, CREATE, NAMESPACE},
+    workloads,
 };
 use crate::{scene::patiently, servers::REDIS_8_8};
 
@@ -29,7 +30,7 @@ pub(super) async fn create(
         "spec": { "shards": size, "spreadMasters": false, "template": { "pipeline": { "image": REDIS_8_8.image } } },
     });
     let path = format!("/apis/kubernetes.lol/v1/namespaces/{NAMESPACE}/shardedpipeline");
-    workloads::write(client, CREATE, &path, &manifest).await?;
+    requests::write(client, CREATE, &path, &manifest).await?;
     let sets = Api::<StatefulSet>::namespaced(client.clone(), NAMESPACE);
     patiently("every shard has its StatefulSet", TIMEOUT, async || {
         let count = sets

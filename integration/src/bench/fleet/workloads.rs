@@ -28,44 +28,17 @@ use pipeline_model::{
     render::{self, Known, Passwords, duke_config, server_config, service, tls, user},
 };
 use serde_json::{Value, json};
-use tokio::time::{Instant, timeout, timeout_at};
+use tokio::time::{Instant, timeout_at};
 
 use super::{
     TIMEOUT, protections,
+    requests::{APPLY, CREATE, MERGE, NAMESPACE, path, write},
     servers::{DATA, DUKES, Group, Servers, Startup},
 };
 
-pub(super) const NAMESPACE: &str = "default";
 const REVISION: &str = "1";
 /// How many requests are in flight at once.
 const CONCURRENCY: usize = 16;
-
-/// The HTTP method and content type of a write.
-type Verb = (&'static str, &'static str);
-pub(super) const CREATE: Verb = ("POST", "application/json");
-pub(super) const MERGE: Verb = ("PATCH", "application/merge-patch+json");
-const APPLY: Verb = ("PATCH", "application/apply-patch+yaml");
-
-/// Sends a write and returns the reply unparsed, because parsing is slow in an unoptimised testbed.
-pub(super) async fn write(
-    client: &Client,
-    (method, content): Verb,
-    path: &str,
-    body: &Value,
-) -> Result<String> {
-    let request = http::Request::builder()
-        .method(method)
-        .uri(format!("{path}?fieldManager=fleet&fieldValidation=Ignore"))
-        .header("content-type", content)
-        .body(serde_json::to_vec(body)?)?;
-    let reply = timeout(TIMEOUT, client.request_text(request)).await;
-    let what = || format!("{method} {path}");
-    reply.with_context(what)?.with_context(what)
-}
-
-pub(super) fn path<K: Resource<DynamicType = ()>>() -> String {
-    K::url_path(&(), Some(NAMESPACE))
-}
 
 /// The present state and every change of some objects.
 pub(super) type Changes = stream::BoxStream<'static, DynamicObject>;
