@@ -11,14 +11,19 @@ use std::{
 };
 
 use duke_certificate::ServerVerifier;
-use rustls::{ClientConfig, crypto::ring, pki_types::ServerName, sign::SingleCertAndKey};
+use rustls::{
+    ClientConfig, client::Resumption, crypto::ring, pki_types::ServerName, sign::SingleCertAndKey,
+};
 use tokio::net::TcpStream;
 use tokio_rustls::{TlsConnector, client::TlsStream};
 
+use self::tickets::Tickets;
 use crate::{
-    api::{REDIS_PORT, REDIS_TLS_PORT},
+    api::{AGENT_PORT, REDIS_PORT, REDIS_TLS_PORT},
     certificate::{self, Certificate, Fault},
 };
+
+mod tickets;
 
 /// How the servers of one group are reached by TLS.
 #[derive(Clone)]
@@ -34,6 +39,8 @@ pub struct Tls {
 #[derive(Clone)]
 struct Identity {
     connector: TlsConnector,
+    /// An agent resumes no session, and would use up the ticket of the server at its address.
+    for_agents: TlsConnector,
     /// The certificate, CAs and hosts from which the connector was built, for comparison.
     made_from: Arc<(Certificate, Vec<String>, Vec<String>)>,
 }
@@ -77,13 +84,17 @@ impl Tls {
         let names = names.filter_map(Result::ok).collect();
         let verifier = ServerVerifier::new(trusted, &provider);
         let verifier = verifier.with_names(names).at_any_time();
-        let config = ClientConfig::builder_with_provider(provider)
+        let mut config = ClientConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()?
             .dangerous()
             .with_custom_certificate_verifier(Arc::new(verifier))
             .with_client_cert_resolver(Arc::new(SingleCertAndKey::from(own)));
+        config.resumption = Resumption::disabled();
+        let for_agents = TlsConnector::from(Arc::new(config.clone()));
+        config.resumption = Resumption::store(Arc::new(Tickets::default()));
         let identity = Identity {
             connector: TlsConnector::from(Arc::new(config)),
+            for_agents,
             made_from: Arc::new((certificate.clone(), authorities.to_vec(), hosts.to_vec())),
         };
         Ok(Self {
@@ -152,7 +163,12 @@ impl Tls {
         let stream = TcpStream::connect((server.ip(), port)).await?;
         stream.set_nodelay(true)?;
         let name = ServerName::IpAddress(server.ip().into());
-        identity.connector.connect(name, stream).await
+        let connector = if port == AGENT_PORT {
+            &identity.for_agents
+        } else {
+            &identity.connector
+        };
+        connector.connect(name, stream).await
     }
 }
 
@@ -160,8 +176,47 @@ impl Tls {
 mod tests {
     use std::time::Duration;
 
+    use rustls::HandshakeKind;
+    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+
     use super::*;
     use crate::redis_client::{Connection, Credentials};
+
+    #[tokio::test]
+    async fn each_connection_after_the_first_resumes_a_session() {
+        let (hosts, now) = (["tea".to_owned()], jiff::Timestamp::now());
+        let authority = certificate::Authority::new("tea", now).unwrap();
+        let own = authority.issue("tea", &hosts, now).unwrap();
+        let provider = Arc::new(ring::default_provider());
+        let key = certificate::identity(&own, &provider).unwrap();
+        let config = rustls::ServerConfig::builder_with_provider(provider)
+            .with_safe_default_protocol_versions()
+            .unwrap()
+            .with_no_client_auth()
+            .with_cert_resolver(Arc::new(SingleCertAndKey::from(key)));
+        let acceptor = tokio_rustls::TlsAcceptor::from(Arc::new(config));
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let tls = Tls::new(&own, &[authority.certificate], &hosts, BTreeSet::new()).unwrap();
+        for expected in [
+            HandshakeKind::Full,
+            HandshakeKind::Resumed,
+            HandshakeKind::Resumed,
+        ] {
+            let server = Box::pin(async {
+                let (stream, _) = listener.accept().await.unwrap();
+                let mut stream = acceptor.accept(stream).await.unwrap();
+                stream.write_u8(1).await.unwrap();
+                stream.flush().await.unwrap();
+                stream
+            });
+            let client = Box::pin(tls.connect(listener.local_addr().unwrap()));
+            let (_server, client) = tokio::join!(server, client);
+            let mut client = client.unwrap();
+            // The tickets arrive before the first reply.
+            client.read_u8().await.unwrap();
+            assert_eq!(client.get_ref().1.handshake_kind(), Some(expected));
+        }
+    }
 
     #[tokio::test]
     async fn no_password_is_told_in_clear_to_whoever_might_speak_tls() {
