@@ -33,6 +33,7 @@ use super::{decode::Decode, request};
 use crate::api::label;
 
 mod index;
+mod packer;
 pub(super) mod reads;
 
 /// Namespace and name.

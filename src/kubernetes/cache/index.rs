@@ -6,28 +6,24 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
-    io::{self, Read as _},
+    io,
     sync::{
         Arc,
         atomic::{AtomicU64, Ordering},
     },
 };
 
-use flate2::{
-    Compression,
-    bufread::{DeflateDecoder, DeflateEncoder},
-};
 use kube::{Resource, api::ObjectMeta, runtime::watcher::Event};
 use serde::Serialize;
 
-use super::{NamespacedName, key};
+use super::{
+    NamespacedName, key,
+    packer::{Packed, Packer},
+};
 use crate::kubernetes::decode::Decode;
 
-/// How many objects of a kind are kept decoded.
+/// How many objects of a kind are kept decoded. Further objects are also compressed.
 const DECODED_MAX: usize = 128;
-
-/// Objects of at least this many bytes are compressed once a kind has too many to keep decoded.
-const COMPRESS_MIN: usize = 2_048;
 
 /// The stamp of an object that does not exist, and of a Pipeline without objects.
 pub(super) const ABSENT: u64 = 0;
@@ -43,18 +39,14 @@ pub(in crate::kubernetes) type Owners = fn(&ObjectMeta) -> Vec<&str>;
 
 enum Json {
     Plain(Box<[u8]>),
-    Compressed(Box<[u8]>),
+    Compressed(Packed),
 }
 
 impl Json {
     fn unpack<K>(&self, decode: fn(&[u8]) -> serde_json::Result<K>) -> io::Result<K> {
         match self {
             Self::Plain(json) => Ok(decode(json)?),
-            Self::Compressed(bytes) => {
-                let mut json = Vec::new();
-                DeflateDecoder::new(&**bytes).read_to_end(&mut json)?;
-                Ok(decode(&json)?)
-            }
+            Self::Compressed(packed) => Ok(decode(&packed.unpack()?)?),
         }
     }
 }
@@ -84,6 +76,7 @@ pub(super) struct Index<K> {
     /// During a list: the entries that it has not returned yet.
     unlisted: BTreeSet<NamespacedName>,
     owners: Owners,
+    packer: Packer,
     // Function pointers keep the serde bounds out of the signatures of `Cache`.
     encode: fn(&K) -> serde_json::Result<Vec<u8>>,
     decode: fn(&[u8]) -> serde_json::Result<K>,
@@ -100,6 +93,7 @@ impl<K: Resource> Index<K> {
             decoded: VecDeque::new(),
             unlisted: BTreeSet::new(),
             owners,
+            packer: Packer::default(),
             encode: serde_json::to_vec,
             decode: K::decode,
         }
@@ -121,15 +115,12 @@ impl<K: Resource> Index<K> {
     }
 
     /// Copies the bytes, because shrinking a buffer in place would fragment the heap.
-    fn pack(&self, object: &K) -> io::Result<Json> {
+    fn pack(&mut self, object: &K) -> io::Result<Json> {
         let json = (self.encode)(object)?;
-        if json.len() < COMPRESS_MIN || self.entries.len() < DECODED_MAX {
+        if self.entries.len() < DECODED_MAX {
             return Ok(Json::Plain(json.as_slice().into()));
         }
-        let mut compressed = Vec::new();
-        DeflateEncoder::new(json.as_slice(), Compression::default())
-            .read_to_end(&mut compressed)?;
-        Ok(Json::Compressed(compressed.as_slice().into()))
+        Ok(Json::Compressed(self.packer.pack(&json)))
     }
 
     fn insert(&mut self, object: &K) {
@@ -237,7 +228,7 @@ mod tests {
         object.metadata.name = Some(name.to_owned());
         object.metadata.namespace = Some("tea".to_owned());
         object.metadata.labels = Some([(label::PIPELINE.to_owned(), pipeline.to_owned())].into());
-        object.data = Some([("file".to_owned(), name.repeat(COMPRESS_MIN))].into());
+        object.data = Some([("file".to_owned(), name.repeat(100))].into());
         object
     }
 
