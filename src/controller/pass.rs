@@ -307,7 +307,8 @@ impl Pass<'_> {
             self.expect_backups(requirements);
             // The status is unchanged. This updates the metrics.
             self.write_status(&self.executor(None), &plan).await?;
-            let action = self.requeue(plan.requeue, questions);
+            let is_calm = self.is_calm(requirements, &observed);
+            let action = self.requeue(plan.requeue, questions, is_calm);
             *self.group.snapshot() = Some(snapshot);
             return Ok(Some(action));
         }
@@ -363,7 +364,8 @@ impl Pass<'_> {
         );
         self.expect_backups(&desired.requirements);
         Box::pin(self.carry_out(&plan, questions.credentials.as_ref())).await?;
-        let action = self.requeue(plan.requeue, &questions);
+        let is_calm = settled.is_some() && self.is_calm(&desired.requirements, observed);
+        let action = self.requeue(plan.requeue, &questions, is_calm);
         let snapshot = settled.and_then(|it| self.snapshot(*inputs, questions, it, observed));
         *self.group.snapshot() = snapshot;
         Ok(action)
@@ -415,9 +417,18 @@ impl Pass<'_> {
             .expect_backups(&self.key.0, &self.key.1, age_max);
     }
 
+    fn is_calm(&self, requirements: &Requirements, observed: &Observation) -> bool {
+        pacing::is_calm(
+            requirements,
+            observed,
+            &self.group.state().observations.incidents,
+        )
+    }
+
     /// Schedules the next poll. A large installation may close an idle group's connections until then.
-    fn requeue(&self, planned: Duration, questions: &Questions) -> Action {
-        let stretched = pacing::stretched(planned, self.context.caches.pipelines.store().len());
+    fn requeue(&self, planned: Duration, questions: &Questions, is_calm: bool) -> Action {
+        let pipelines = self.context.caches.pipelines.store().len();
+        let stretched = pacing::stretched(planned, pipelines, is_calm);
         let uses_tls = questions.credentials.iter().any(|it| it.tls.is_some());
         if stretched.is_some_and(|it| pacing::disconnects(it, uses_tls)) {
             self.group.connections.close();
@@ -583,7 +594,7 @@ impl Pass<'_> {
         };
         self.carry_out(&plan, questions.credentials.as_ref())
             .await?;
-        Ok(self.requeue(plan.requeue, questions))
+        Ok(self.requeue(plan.requeue, questions, false))
     }
 
     /// Applies a plan and reports it.

@@ -5,6 +5,7 @@ use crate::api::{ConditionType, condition};
 use self::scene::{Scene, blank, follower, master, syncing};
 
 mod backup;
+mod calm;
 mod change;
 mod client_access;
 mod config;

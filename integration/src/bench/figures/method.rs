@@ -106,7 +106,7 @@ pub(super) const fn of(subject: Subject) -> &'static str {
         Subject::Fleet => {
             "One operator manages Pipelines with an empty spec on a real API server, with \
              [modelled pods](testing.md#fleet-benchmark). \
-             Each column is one run. It polls an idle group every 5 s at 200 Pipelines, and every 20 s at 2,000."
+             Each column is one run. It polls them every 5 s at 200 Pipelines, and every 120 s at 2,000."
         }
         Subject::ShardFleet => {
             "One ShardedPipeline and as many Pipelines as it has shards, all without the defaults. Each column is one run."

@@ -3,7 +3,7 @@
 //! One task per Pipeline holds one subscription per Duke. An event is only a trigger: the handler learns only whether the master
 //! changed, and the reconcile queries the Dukes itself. `+sdown` is held back briefly and merged with the next event, so that a
 //! reconcile does not compete with the failover. Lost connections are retried with back-off. Events missed in between do no harm,
-//! because each new subscription also triggers a reconcile.
+//! because each new subscription also triggers a reconcile. So does a Duke that stops replying, because the next poll may be far off.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -47,7 +47,7 @@ const PAUSE: (Duration, Duration) = (Duration::from_millis(100), Duration::from_
 /// What a listener reports.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum DukeEvent {
-    /// A Duke published any event other than `+switch-master`, or a subscription has just begun.
+    /// A Duke published any event other than `+switch-master`, or a subscription has just begun or timed out.
     Other,
     /// A Duke published `+switch-master`.
     Switched,
@@ -208,6 +208,9 @@ async fn listen(
             Ok(channel) => Some((channel, subscription)),
             Err(error) => {
                 debug!(target: LOG_TARGET, %address, %error, "lost the subscription to a Duke");
+                if matches!(error, super::Error::Silent { .. }) {
+                    wake(DukeEvent::Other);
+                }
                 None
             }
         }
