@@ -48,6 +48,7 @@ use crate::{
 };
 
 pub mod apply;
+mod class_status;
 pub mod client_access;
 pub(crate) mod defaults;
 pub mod desired_state;
@@ -298,7 +299,10 @@ impl Controller {
             context.unresponsive_turns.close();
             context.poll_turns.close();
         };
-        driver::run(context, &context.caches.pipelines, woken, stopped).await;
+        tokio::select! {
+            () = driver::run(context, &context.caches.pipelines, woken, stopped) => {}
+            never = class_status::run(&context.client, &context.caches.classes, &context.fleet) => never,
+        }
     }
 }
 

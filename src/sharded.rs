@@ -37,6 +37,7 @@ use crate::{
         Setup,
         desired_state::encryption::Known,
         driver::{self, Reconciler, Services},
+        fleet::Fleet,
         report,
         resolve::Defaults,
     },
@@ -89,6 +90,7 @@ struct Context {
     recorder: Recorder,
     metrics: Arc<Metrics>,
     defaults: Defaults,
+    fleet: Arc<Fleet>,
     memories: Mutex<BTreeMap<NamespacedName, ReconcileState>>,
     /// Shared with the Pipelines' controller, which waits for all of them after a loss of the Lease.
     reconciles: TaskTracker,
@@ -193,6 +195,7 @@ impl Controller {
         caches: &Caches,
         recorder: &Recorder,
         reconciles: &TaskTracker,
+        fleet: &Arc<Fleet>,
     ) -> Self {
         let api = match &setup.namespace {
             Some(namespace) => Api::namespaced(setup.watches.clone(), namespace),
@@ -200,6 +203,7 @@ impl Controller {
         };
         let (wake, woken) = mpsc::unbounded_channel();
         let (parents, stream) = Cache::<Guarded>::watch_all(api);
+        fleet.add_sharded(parents.clone());
         let watch = wake_changed(parents.clone(), stream, wake.clone());
         caches.pipelines.on_change(parent_waker(wake.clone()));
         caches.secrets.on_change(parent_waker(wake.clone()));
@@ -212,6 +216,7 @@ impl Controller {
             reconciles: reconciles.clone(),
             metrics: Arc::clone(&setup.metrics),
             defaults: setup.defaults.clone(),
+            fleet: Arc::clone(fleet),
             memories: Mutex::default(),
         };
         Self {
@@ -255,13 +260,16 @@ async fn pass(
     let Context {
         caches, defaults, ..
     } = context;
-    caches.watch_kinds_of(&parent.spec.template);
     let mut observed = context.state(key, |state| {
         let mut observed = observe::objects(parent, caches, defaults, &mut state.certificates);
         observed.failure.clone_from(&state.failure);
         observed.notes.clone_from(&state.notes);
         observed
     });
+    caches.watch_kinds_of(&observed.parent.spec.template);
+    context
+        .fleet
+        .complete(&mut observed.maintenance, &parent.as_pipeline());
     if !observed.has_own_policies() {
         observed.policies = context.policies(key).await;
     }
@@ -313,6 +321,7 @@ mod tests {
             client,
             metrics: Arc::default(),
             defaults: Defaults::default(),
+            fleet: Arc::default(),
             memories: Mutex::default(),
             reconciles: TaskTracker::new(),
         });

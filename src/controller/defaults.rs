@@ -1,4 +1,4 @@
-//! Completes a spec with the [defaults](crate::api::defaults) that its group was created with. Refuses a spec with which a
+//! Completes a spec with its [class] and the [defaults](crate::api::defaults) that its group was created with. Refuses a spec with which a
 //! recreated group would ignore the data on its PVCs, or would serve that data without its former password by accident.
 //!
 //! The defaults are recorded in an annotation of the users Secret, the StatefulSet and, through its claim template, the PVCs. The
@@ -12,23 +12,29 @@ use k8s_openapi::api::{
     core::v1::{PersistentVolumeClaim, Secret},
 };
 use kube::{ResourceExt as _, api::ObjectMeta};
+use serde_json::json;
 
+use self::class::Membership;
 use super::resolve::warning;
 use crate::{
     api::{
         Pipeline, PipelineSpec,
         access::ClientAccess,
+        class::{GroupClass, Revision},
         defaults::{Fragment, Record, Volumes},
         label,
+        maintenance::MaintenanceStatus,
         names::{DATA_VOLUME, Names},
         quantity,
     },
     kubernetes::{
         ownership::{Owner, Ownership},
-        store::Caches,
+        store::{Caches, classes::Classes},
     },
-    render::{stateful_set::requested_size, user},
+    render::user,
 };
+
+pub(crate) mod class;
 
 /// The objects of a group that carry its record.
 #[derive(Debug)]
@@ -133,7 +139,7 @@ impl Holders {
 /// The volumes of a group, or of all shards of a cluster. PVCs may have grown, so they give the size only without a StatefulSet.
 fn volumes(holders: &[Holders]) -> Option<Volumes> {
     let request = |claim: &PersistentVolumeClaim| {
-        let size = requested_size(claim.spec.as_ref()?)?;
+        let size = quantity::requested_size(claim.spec.as_ref()?)?;
         Some((quantity::bytes(size)?, size.0.clone()))
     };
     let claims = || holders.iter().flat_map(|it| &it.claims);
@@ -161,83 +167,161 @@ pub(crate) struct Subject<'a> {
     pub(crate) spec: &'a mut PipelineSpec,
     /// `status.defaults`.
     pub(crate) reported: Option<&'a Fragment>,
+    /// `status.class`.
+    pub(crate) class: Option<&'a GroupClass>,
+    pub(crate) maintenance: Option<&'a MaintenanceStatus>,
+    /// `status.volumeSize`.
+    pub(crate) volume_size: Option<&'a String>,
+    /// The desired number of shards, or 0 for a Pipeline.
+    pub(crate) shards: i32,
     pub(crate) has_served: bool,
+    pub(crate) has_ready_pod: bool,
+}
+
+/// What completing a spec has found.
+#[derive(Debug, Default)]
+pub(crate) struct Completion {
+    /// The next `status.defaults`.
+    pub(crate) defaults: Option<Fragment>,
+    pub(crate) class: class::Outcome,
+    /// Why the operator must not apply the manifest.
+    pub(crate) objection: Option<String>,
 }
 
 impl Subject<'_> {
-    /// Fills the defaults into the spec and the record into the annotations. Returns what the status is to report, and
-    /// why the manifest is refused. The `shards` of a cluster also carry its record.
+    /// Fills the class and the defaults into the spec, and their records into the annotations. The `shards` of a cluster also
+    /// carry its records.
     pub(crate) fn complete(
         self,
         shards: &[ObjectMeta],
         holders: &[Holders],
-    ) -> (Option<Fragment>, Option<String>) {
-        let carriers = shards
-            .iter()
-            .chain(holders.iter().flat_map(Holders::metadata));
-        let record = self.record(&carriers.collect::<Vec<_>>());
-        let annotations = self.metadata.annotations.get_or_insert_default();
-        annotations.remove(label::DEFAULTS);
-        annotations.extend(record.text().map(|it| (label::DEFAULTS.to_owned(), it)));
-        let fragment = record.fragment(self.spec, volumes(holders).as_ref());
-        if fragment != Fragment::default() {
-            match fragment.under(self.spec) {
-                Ok(effective) => *self.spec = effective,
-                Err(error) => {
-                    let why = format!(
-                        "{}: the operator cannot apply the group's defaults: {error}",
-                        self.root
-                    );
-                    return (self.reported.cloned(), Some(why));
+        classes: &Classes,
+    ) -> Completion {
+        let of_holders = holders.iter().flat_map(Holders::metadata);
+        let carriers: Vec<_> = shards.iter().chain(of_holders).collect();
+        let stored = self.stored_record(&carriers);
+        let name = self.spec.class_name.clone().or_else(|| match &stored {
+            Some(record) => Some(record.class.clone()).filter(|it| !it.is_empty()),
+            None => classes.default_name(),
+        });
+        let found = name.as_ref().and_then(|it| classes.get(it));
+        let recorded = carriers.iter().find_map(|it| class::recorded(it));
+        let has_run = recorded.is_some() || self.has_served || self.has_ready_pod;
+        let known = self.class.cloned().or(recorded);
+        let member = Membership::new(name, found.as_deref(), known, has_run);
+        let active = member.record().and_then(|it| it.active(self.maintenance));
+        let record = stored.unwrap_or_else(|| {
+            let mut record = Record::for_new_group(self.over(active).as_ref().unwrap_or(self.spec));
+            record.class = member
+                .record()
+                .map(|it| it.name.clone())
+                .unwrap_or_default();
+            record
+        });
+        let volumes = volumes(holders);
+        let effective = |revision: Option<&Revision>| {
+            let spec = self.over(revision)?;
+            let fragment = record.fragment(&spec, volumes.as_ref());
+            let is_empty = fragment == Fragment::default();
+            Ok((
+                if is_empty {
+                    spec
+                } else {
+                    fragment.under(&spec)?
+                },
+                fragment,
+            ))
+        };
+        let mut completion = Completion::default();
+        match effective(active) {
+            Ok((spec, fragment)) => {
+                (completion.class, completion.objection) =
+                    member.conclude(&spec, &self, |it| Ok(effective(it)?.0));
+                *self.spec = spec;
+                // Defaults in the status are evidence of a record.
+                if record != Record::default() {
+                    let bare = warning::bare_keys(self.metadata, self.root, self.spec);
+                    completion.objection = completion.objection.or_else(|| bare.into_iter().next());
+                    completion.defaults = Some(fragment);
                 }
             }
+            Err::<_, serde_json::Error>(error) => {
+                let why = "the operator cannot apply the group's defaults";
+                completion.objection = Some(format!("{}: {why}: {error}", self.root));
+                completion.defaults = self.reported.cloned();
+            }
         }
-        // Defaults in the status are evidence of a record.
-        if record == Record::default() {
-            return (None, None);
-        }
-        let bare = warning::bare_keys(self.metadata, self.root, self.spec);
-        (Some(fragment), bare.into_iter().next())
+        let class = completion.class.status.as_ref().filter(|_| has_run);
+        annotate(
+            self.metadata,
+            label::CLASS,
+            class.map(|it| json!(it).to_string()),
+        );
+        annotate(self.metadata, label::DEFAULTS, record.text());
+        completion
     }
 
-    fn record(&self, holders: &[&ObjectMeta]) -> Record {
+    /// The spec over a revision of the class.
+    fn over(&self, revision: Option<&Revision>) -> serde_json::Result<PipelineSpec> {
+        revision.map_or_else(
+            || Ok(self.spec.clone()),
+            |it| it.under(self.spec, self.metadata),
+        )
+    }
+
+    /// The record of an existing group. `None` for a new one.
+    fn stored_record(&self, holders: &[&ObjectMeta]) -> Option<Record> {
         let read =
             |meta: &ObjectMeta| Record::parse(meta.annotations.as_ref()?.get(label::DEFAULTS)?);
         if let Some(record) = holders.iter().find_map(|it| read(it)) {
-            return record;
+            return Some(record);
         }
         match self.reported {
             // The objects are gone, or another client has removed the annotation.
             Some(fragment) => {
-                let effective = fragment.under(self.spec);
-                Record::for_running_group(effective.as_ref().unwrap_or(self.spec))
+                let active = self.class.and_then(|it| it.active(self.maintenance));
+                let effective = self.over(active).and_then(|it| fragment.under(&it));
+                let mut record = Record::for_running_group(effective.as_ref().unwrap_or(self.spec));
+                record.class = self.class.map(|it| it.name.clone()).unwrap_or_default();
+                Some(record)
             }
-            None if self.has_served || !holders.is_empty() => Record::default(),
-            None => read(self.metadata).unwrap_or_else(|| Record::for_new_group(self.spec)),
+            None if self.has_served || !holders.is_empty() => Some(Record::default()),
+            None => read(self.metadata),
         }
     }
 }
 
-/// The effective Pipeline, the defaults for its status, and why the operator must not apply it.
-pub(super) fn effective(
-    mut pipeline: Pipeline,
-    caches: &Caches,
-) -> (Pipeline, Option<Fragment>, Option<String>) {
+fn annotate(metadata: &mut ObjectMeta, key: &str, value: Option<String>) {
+    let annotations = metadata.annotations.get_or_insert_default();
+    annotations.remove(key);
+    annotations.extend(value.map(|it| (key.to_owned(), it)));
+}
+
+/// The effective Pipeline, and what completing its spec has found.
+pub(super) fn effective(mut pipeline: Pipeline, caches: &Caches) -> (Pipeline, Completion) {
     let namespace = pipeline.metadata.namespace.as_deref().unwrap_or_default();
     let holders = Holders::of(caches, namespace, &pipeline.name_any());
-    // A shard gets its effective spec and the record from its parent.
-    if pipeline.spec.shard.is_some() {
-        let objection = holders.objection(&pipeline);
-        return (pipeline, None, objection);
-    }
-    let subject = Subject {
-        has_served: has_had_master(&pipeline),
-        metadata: &mut pipeline.metadata,
-        root: "spec",
-        spec: &mut pipeline.spec,
-        reported: pipeline.status.as_ref().and_then(|it| it.defaults.as_ref()),
+    // A shard gets its effective spec and the records from its parent.
+    let mut completion = if pipeline.spec.shard.is_some() {
+        Completion::default()
+    } else {
+        let status = pipeline.status.as_ref();
+        let subject = Subject {
+            has_served: has_had_master(&pipeline),
+            has_ready_pod: status.is_some_and(|it| it.ready_replicas > Some(0)),
+            metadata: &mut pipeline.metadata,
+            root: "spec",
+            spec: &mut pipeline.spec,
+            reported: status.and_then(|it| it.defaults.as_ref()),
+            class: status.and_then(|it| it.class.as_deref()),
+            maintenance: status.and_then(|it| it.maintenance.as_deref()),
+            volume_size: status.and_then(|it| it.volume_size.as_ref()),
+            shards: 0,
+        };
+        subject.complete(&[], slice::from_ref(&holders), &caches.classes)
     };
-    let (applied, refusal) = subject.complete(&[], slice::from_ref(&holders));
-    let objection = refusal.or_else(|| holders.objection(&pipeline));
-    (pipeline, applied, objection)
+    completion.objection = completion
+        .objection
+        .or_else(|| holders.objection(&pipeline));
+    (pipeline, completion)
 }

@@ -121,7 +121,7 @@ impl DesiredState {
     ) -> Result<Self, Box<InvalidSpec>> {
         let namespace = pipeline.metadata.namespace.as_deref().unwrap_or_default();
         let requested = restart::with_latest_request(pipeline, caches, now).into_owned();
-        let (ref pipeline, applied, objection) = super::defaults::effective(requested, caches);
+        let (ref pipeline, completion) = super::defaults::effective(requested, caches);
         let names = external::names(pipeline, caches);
         let owner = Owner::of(pipeline);
         let is_ours = |secret: &Arc<Secret>| !is_foreign(owner, secret);
@@ -142,11 +142,16 @@ impl DesiredState {
         let defaults = &group_defaults(defaults, pipeline, caches, owner);
         // Validate the spec as written, to report errors in `spec.tls` even while pods are rendered without TLS.
         let as_written = resolve(pipeline, defaults);
+        let class = completion.class.request(|spec| {
+            let mut offered = pipeline.clone();
+            offered.spec.clone_from(spec);
+            resolve(&offered, defaults).map_err(|it| it.to_string())
+        });
         let pipeline = &encryption.in_pods(pipeline, has_served);
         let routing = Routing::of(pipeline, caches, &names);
         let resolved = external::resolve(as_written, pipeline, defaults, caches);
-        let resolved = resolved.map_err(|invalid| invalid.to_string());
-        let resolved = match objection.map_or(resolved, Err) {
+        let resolved = resolved.map_err(|it| completion.class.explain(it.to_string()));
+        let resolved = match completion.objection.map_or(resolved, Err) {
             Ok(resolved) => with_pinned_template(resolved, pipeline, caches),
             Err(errors) => {
                 let plain = plain(pipeline, caches, defaults, &names);
@@ -180,7 +185,12 @@ impl DesiredState {
             binding: resolved.binding,
             bindings: logins.bindings,
         };
-        requirements.status.defaults = applied;
+        requirements.status.defaults = completion.defaults;
+        requirements
+            .status
+            .warnings
+            .extend(completion.class.warnings);
+        requirements.maintenance.class = class;
         Ok(Self {
             requirements,
             credentials,

@@ -6,6 +6,7 @@ use std::{
 };
 
 use jiff::SignedDuration;
+use kube::core::{DeserializeGuard, ObjectMeta};
 
 use super::{
     plan::{
@@ -15,7 +16,7 @@ use super::{
     resolve::Defaults,
 };
 use crate::{
-    api::{Pipeline, image},
+    api::{Pipeline, ShardedPipeline, class::GroupClass, image, maintenance::MaintenanceStatus},
     kubernetes::{cache::Cache, store::Guarded},
     render::hash,
 };
@@ -43,9 +44,16 @@ impl Default for Settings {
     }
 }
 
+/// What a class counts of a group of either kind.
+pub(super) struct Group<'a> {
+    pub(super) metadata: &'a ObjectMeta,
+    pub(super) class: Option<&'a GroupClass>,
+    pub(super) maintenance: Option<&'a MaintenanceStatus>,
+}
+
 /// Exists once for each term as leader.
 #[derive(Debug, Default)]
-pub(super) struct Fleet {
+pub(crate) struct Fleet {
     limit: u16,
     offer: Arc<Offer>,
     state: Mutex<State>,
@@ -54,6 +62,7 @@ pub(super) struct Fleet {
 #[derive(Debug, Default)]
 struct State {
     caches: Vec<Cache<Guarded>>,
+    parents: Vec<Cache<DeserializeGuard<ShardedPipeline>>>,
     pacer: Pacer,
     read_at: Option<Instant>,
 }
@@ -80,8 +89,50 @@ impl Fleet {
         self.state().caches.push(pipelines);
     }
 
+    /// Adds the `ShardedPipeline`s likewise. Each takes a changed class as one group.
+    pub(crate) fn add_sharded(&self, parents: Cache<DeserializeGuard<ShardedPipeline>>) {
+        self.state().parents.push(parents);
+    }
+
+    /// Calls `visit` with each group that has a status, and returns whether all groups are known.
+    pub(super) fn visit(&self, mut visit: impl FnMut(Group<'_>)) -> bool {
+        let state = self.state();
+        let pipelines = state.caches.iter().flat_map(|it| it.store().state());
+        for guarded in pipelines {
+            if let Ok(Pipeline {
+                metadata,
+                status: Some(status),
+                ..
+            }) = &guarded.0
+            {
+                let (class, maintenance) = (status.class.as_deref(), status.maintenance.as_deref());
+                visit(Group {
+                    metadata,
+                    class,
+                    maintenance,
+                });
+            }
+        }
+        for guarded in state.parents.iter().flat_map(|it| it.store().state()) {
+            if let Ok(ShardedPipeline {
+                metadata,
+                status: Some(status),
+                ..
+            }) = &guarded.0
+            {
+                let (class, maintenance) = (status.class.as_deref(), status.maintenance.as_deref());
+                visit(Group {
+                    metadata,
+                    class,
+                    maintenance,
+                });
+            }
+        }
+        state.is_complete()
+    }
+
     /// Gives the planner the offer, and the answer to an update that the Pipeline's status shows as waiting.
-    pub(super) fn complete(&self, request: &mut Request, pipeline: &Pipeline) {
+    pub(crate) fn complete(&self, request: &mut Request, pipeline: &Pipeline) {
         request.offer = Arc::clone(&self.offer);
         let Some(asking) = Member::of(pipeline).filter(Member::is_waiting) else {
             return;
@@ -100,13 +151,23 @@ impl Fleet {
 }
 
 impl State {
+    fn is_complete(&self) -> bool {
+        let (mut pipelines, mut parents) = (self.caches.iter(), self.parents.iter());
+        pipelines.all(|it| it.is_listed() || it.is_refused())
+            && parents.all(|it| it.is_listed() || it.is_unavailable())
+    }
+
     /// Leaves out a namespace whose watch is forbidden. Its groups could never free their slots.
     fn read(&mut self) {
-        let (mut members, mut is_complete) = (Vec::new(), true);
+        let (mut members, is_complete) = (Vec::new(), self.is_complete());
         for cache in self.caches.iter().filter(|it| !it.is_refused()) {
-            is_complete &= cache.is_listed();
             let all = cache.select(|_| true);
             members.extend(all.iter().filter_map(|it| Member::of(it.0.as_ref().ok()?)));
+        }
+        for cache in self.parents.iter().filter(|it| !it.is_unavailable()) {
+            let all = cache.select(|_| true);
+            let all = all.iter().filter_map(|it| it.0.as_ref().ok());
+            members.extend(all.filter_map(|it| Member::of(&it.as_pipeline())));
         }
         self.pacer.refresh(members, is_complete);
         self.read_at = Some(Instant::now());
@@ -115,7 +176,6 @@ impl State {
 
 #[cfg(test)]
 mod tests {
-    use kube::core::DeserializeGuard;
     use serde_json::json;
 
     use super::*;

@@ -36,6 +36,7 @@ impl Controllers {
                 &context.caches,
                 &context.recorder,
                 &context.reconciles,
+                &fleet,
             );
             (pipelines, sharded)
         });

@@ -61,7 +61,12 @@ pub(super) fn is_calm(
         .iter()
         .any(|it| it.grow_to.is_some());
     let maintained = ConditionType::Maintained.find(&status.conditions);
-    let is_maintained = maintained.is_none_or(|it| Reason::of(it) == Some(Reason::AsWanted));
+    let is_maintained = maintained.is_none_or(|it| {
+        matches!(
+            Reason::of(it),
+            Some(Reason::AsWanted | Reason::UpdateCompleted)
+        )
+    });
     // Other shards, movers and gates publish no events.
     let is_simple =
         desired.shard.is_none() && observed.movers.is_empty() && observed.gates.is_empty();

@@ -17,6 +17,7 @@ use tracing::debug;
 use super::{
     Context, Error, Group,
     apply::{self, Execution, Executor},
+    defaults,
     desired_state::{DesiredState, InvalidSpec, passwords::KnownPasswords},
     group,
     observe::{self, Cached, Observation, Questions, warning},
@@ -248,18 +249,21 @@ impl Pass<'_> {
     /// Runs a full reconcile. Returns `None` if it must start again, as after a master change.
     async fn full_pass(&self) -> Result<Option<Action>, Error> {
         let caches = &self.context.caches;
-        let spec = &self.pipeline.spec;
-        caches.watch_kinds_of(spec);
-        let named = named_secrets(spec, &Names::new(&self.key.1));
+        let snapshot = self.group.snapshot().take();
+        if let Some(snapshot) = snapshot.filter(|it| self.is_current(&it.basis)) {
+            return self.poll(snapshot).await;
+        }
+        // The class may name Secrets and kinds too.
+        let named = {
+            let (effective, _) = defaults::effective(self.pipeline.clone(), caches);
+            caches.watch_kinds_of(&effective.spec);
+            named_secrets(&effective.spec, &Names::new(&self.key.1))
+        };
         let named: Vec<&str> = named.iter().map(String::as_str).collect();
         tokio::select! {
             biased;
             () = self.group.wake.notified() => return Ok(None),
             () = caches.named_secrets.follow(self.key, &named) => {}
-        }
-        let snapshot = self.group.snapshot().take();
-        if let Some(snapshot) = snapshot.filter(|it| self.is_current(&it.basis)) {
-            return self.poll(snapshot).await;
         }
         let inputs = match self.inputs() {
             Ok(inputs) => inputs,

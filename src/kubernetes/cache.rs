@@ -94,8 +94,8 @@ pub struct Cache<K: Resource<DynamicType = ()> + Clone + 'static> {
     index: Option<Arc<Mutex<Index<K>>>>,
     owners: Owners,
     written: Arc<Mutex<BTreeMap<NamespacedName, OwnWrite<K>>>>,
-    /// Whether the API server forbids listing the kind.
-    refused: watch::Sender<bool>,
+    /// The status code with which the API server has refused the watch for good: 403, or 404 without the CRD.
+    refused: watch::Sender<Option<u16>>,
     /// Set after the first complete list.
     listed: Arc<OnceLock<()>>,
     listener: Arc<OnceLock<Listener>>,
@@ -159,10 +159,10 @@ where
         let stream = events
             .backoff(WatchPauses)
             .filter_map(move |event| {
-                watched
-                    .refused
-                    .send_replace(event.as_ref().is_err_and(is_refusal));
-                let pause = event.as_ref().is_err_and(is_lasting).then(|| {
+                let lasting = event.as_ref().err().filter(|it| is_lasting(it));
+                let code = lasting.and_then(answer).map(|it| it.code);
+                watched.refused.send_replace(code);
+                let pause = code.map(|_| {
                     next_pause = REFUSAL_PAUSE_MAX.min(next_pause + Duration::from_secs(1));
                     next_pause
                 });
@@ -306,7 +306,21 @@ impl<K: Resource<DynamicType = ()> + Clone + 'static> Cache<K> {
 
     /// Whether the API server forbids the watch.
     pub(crate) fn is_refused(&self) -> bool {
-        *self.refused.borrow()
+        *self.refused.borrow() == Some(403)
+    }
+
+    /// Whether the watch is forbidden, or the kind's CRD is missing.
+    pub(crate) fn is_unavailable(&self) -> bool {
+        self.refused.borrow().is_some()
+    }
+
+    /// Waits for the first complete list, or until the API server shows that there will be none.
+    pub(super) async fn ready_or_unavailable(&self) {
+        let mut refused = self.refused.subscribe();
+        tokio::select! {
+            _ = self.ready() => {}
+            _ = refused.wait_for(Option::is_some) => {}
+        }
     }
 
     /// Sets the cache's only listener, for a second controller that shares the cache.
@@ -563,7 +577,7 @@ mod tests {
         let body = Body::from(serde_json::to_vec(&status).unwrap());
         respond.send_response(Response::builder().status(403).body(body).unwrap());
         let mut refusals = cache.refused.subscribe();
-        refusals.wait_for(|refused| *refused).await.unwrap();
+        refusals.wait_for(Option::is_some).await.unwrap();
         assert!(cache.select(|_| true).is_empty());
         assert!(cache.ready().now_or_never().is_none());
         assert!(cache.is_refused() && !cache.is_listed());

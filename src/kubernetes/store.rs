@@ -22,7 +22,7 @@ use tokio::{
     task::JoinSet,
 };
 
-use self::{named_secret::NamedSecrets, terminated_pods::TerminatedPods};
+use self::{classes::Classes, named_secret::NamedSecrets, terminated_pods::TerminatedPods};
 use super::{
     cache::{
         Cache, Change, by_label,
@@ -38,6 +38,7 @@ use crate::api::{
     sharded::SLOT_MAP,
 };
 
+pub mod classes;
 pub mod named_secret;
 pub mod terminated_pods;
 
@@ -55,6 +56,7 @@ const CLAIMS: &str = "-pipeline-";
 pub(crate) struct Reads {
     objects: Box<[Read]>,
     named_secrets: Box<[named_secret::Read]>,
+    class_changes: u64,
 }
 
 macro_rules! caches {
@@ -72,6 +74,8 @@ macro_rules! caches {
             pub ended: TerminatedPods,
             /// The users' Secrets that specs refer to.
             pub named_secrets: NamedSecrets,
+            /// The classes that groups of all namespaces share.
+            pub classes: Classes,
             $(#[$doc] pub $field: $cache<$type>,)*
         }
 
@@ -83,6 +87,7 @@ macro_rules! caches {
                     pods: source.pods(&pipelines, &ended),
                     claims: source.claims(&pipelines),
                     named_secrets: NamedSecrets::new(source.client.clone(), source.wake.clone()),
+                    classes: Classes::watch(source),
                     $($field: OwnedCache::start(source, &pipelines),)*
                     pipelines,
                     ended,
@@ -103,6 +108,7 @@ macro_rules! caches {
                     claims: Cache::indexed(decoded(&list("persistentvolumeclaims"))),
                     ended: TerminatedPods::default(),
                     named_secrets: NamedSecrets::new(client, wake),
+                    classes: Classes::of(decoded(&list("pipelineclass"))),
                     $($field: {
                         let listed = list(&Kind::$kind.resource().plural);
                         Cache::<$type>::indexed(decoded(&listed)).into()
@@ -121,33 +127,38 @@ macro_rules! caches {
                 if let Err(error) = try_join_all(lists).await {
                     tracing::error!(%error, "a watch ended before its first list");
                 }
+                self.classes.ready().await;
             }
 
             /// Runs `read` on these caches, and also returns a record of its reads. The record omits [`Self::ended`].
             pub(crate) fn record<T>(&self, read: impl FnOnce(&Self) -> T) -> (T, Reads) {
                 let (objects, named_secrets) = (Log::on(), Log::on());
+                let class_changes = self.classes.changes();
                 let result = read(&Self {
                     pipelines: self.pipelines.recording(&objects),
                     pods: self.pods.recording(&objects),
                     claims: self.claims.recording(&objects),
                     ended: self.ended.clone(),
                     named_secrets: self.named_secrets.recording(&named_secrets),
+                    classes: self.classes.clone(),
                     $($field: self.$field.recording(&objects),)*
                 });
                 let reads = Reads {
                     objects: objects.edit(std::mem::take).unwrap_or_default().into(),
                     named_secrets: named_secrets.edit(std::mem::take).unwrap_or_default().into(),
+                    class_changes,
                 };
                 (result, reads)
             }
 
             /// Whether all the reads would return the same now.
             pub(crate) fn is_unchanged(&self, reads: &Reads) -> bool {
-                let Self { pipelines, pods, claims, ended: _, named_secrets, $($field,)* } = self;
+                let Self { pipelines, pods, claims, ended: _, named_secrets, classes, $($field,)* } = self;
                 pipelines.is_unchanged(&reads.objects)
                     && pods.is_unchanged(&reads.objects)
                     && claims.is_unchanged(&reads.objects)
                     && named_secrets.is_unchanged(&reads.named_secrets)
+                    && classes.changes() == reads.class_changes
                     $(&& $field.cache().is_unchanged(&reads.objects))*
             }
 

@@ -13,6 +13,7 @@ use crate::{
         ConditionType, ExternalEndpoint, Pipeline, Reason, ShardStatus, ShardedPipeline, Slots,
         condition, shard, sharded::MigrationStep,
     },
+    controller::plan::input::maintenance::Request,
     kubernetes::kind::Object,
 };
 
@@ -26,9 +27,11 @@ pub(super) struct Observation {
     pub(super) parent: ShardedPipeline,
     /// The defaults that apply. The template of `parent` already includes them.
     pub(super) defaults: Option<crate::api::defaults::Fragment>,
+    /// The cluster's class. The shards run their other automatic updates themselves.
+    pub(super) maintenance: Request,
     /// Why the spec is invalid.
     pub(super) invalid: Option<String>,
-    /// What in the template may keep the cluster from resharding.
+    /// What in the template may keep the cluster from resharding, or is at odds with its class.
     pub(super) warnings: Vec<String>,
     /// The error with which reconciles keep failing.
     pub(super) failure: Option<String>,

@@ -25,7 +25,7 @@ use crate::{
     controller::{
         desired_state::{encryption::Known, hostnames},
         observe::{MainContainer, PodFacts},
-        plan::input::remedy::in_template,
+        plan::input::{maintenance::Request, remedy::in_template},
         resolve::{Defaults, Resolved, resolve},
     },
     kubernetes::{request::Api, store::Caches},
@@ -40,11 +40,12 @@ pub(super) fn objects(
     certificates: &mut Known,
 ) -> Observation {
     let (namespace, name) = (parent.namespace().unwrap_or_default(), parent.name_any());
-    let (parent, applied, objection) = super::defaults::effective(parent, caches);
+    let (parent, completion) = super::defaults::effective(parent, caches);
     let mut observed = Observation {
         now: Timestamp::now(),
         parent,
-        defaults: applied,
+        defaults: completion.defaults,
+        maintenance: Request::default(),
         invalid: None,
         warnings: Vec::new(),
         failure: None,
@@ -77,8 +78,15 @@ pub(super) fn objects(
             observed.undo_pod = undo_pod(&pods);
         }
     }
-    let refusal = objection.or_else(|| standby::refusal(&observed));
-    match refusal.map_or_else(|| resolved(&observed, defaults), Err) {
+    let class = completion.class;
+    observed.maintenance.class = class.request(|template| {
+        let mut offered = observed.clone();
+        offered.parent.spec.template.clone_from(template);
+        resolved(&offered, defaults).map(|(shard, _)| shard)
+    });
+    let refusal = completion.objection.or_else(|| standby::refusal(&observed));
+    let own = || resolved(&observed, defaults).map_err(|it| class.explain(it));
+    match refusal.map_or_else(own, Err) {
         Ok((shard, mut whole)) => {
             whole.names = whole.names.with_pod_hosts(pod_hosts(&observed, caches));
             let exposure = Exposure::of(&observed, caches);
@@ -90,6 +98,7 @@ pub(super) fn objects(
             observed.shared = shared::changes(&observed, &whole, caches, certificates);
             observed.shared.exposure = exposure;
             observed.warnings = compatibility::warnings(&shard.data);
+            observed.warnings.extend(class.warnings);
             let pods = stateful_set(&shard).spec.template.metadata;
             observed.pod_labels = pods.and_then(|it| it.labels).unwrap_or_default();
         }

@@ -35,7 +35,7 @@ mod step;
 
 /// The poll interval at rest. Changes of objects trigger a reconcile at once.
 const IDLE: Duration = Duration::from_secs(30);
-/// The poll interval while a resharding waits for a user, or for memory.
+/// The poll interval while a resharding waits for a user or for memory, and during the update to a changed class.
 const BLOCKED: Duration = Duration::from_secs(5);
 /// The poll interval while a resharding waits for something else.
 const WAITING: Duration = Duration::from_secs(1);
@@ -144,7 +144,13 @@ fn slot_map(observed: &Observation, plan: &mut Plan) -> Result<(), String> {
 
 fn objects(observed: &Observation, findings: &mut Findings, plan: &mut Plan) {
     if observed.invalid.is_none() {
-        plan.status.image = Some(shards::image(observed));
+        // The image of a class is recorded once its update is done, so that a failed one can be taken back.
+        if maintenance::active(observed).is_none() {
+            plan.status.image = Some(shards::image(observed));
+        }
+        plan.status
+            .class
+            .clone_from(&observed.maintenance.class.status);
         plan.status.defaults.clone_from(&observed.defaults);
     }
     plan.writes_shared = true;
@@ -170,6 +176,7 @@ fn requeue(observed: &Observation, findings: &Findings, plan: &Plan) -> Duration
             status.slot_map.clone(),
             status.resharding.clone(),
             status.restore.clone(),
+            status.maintenance.clone(),
         )
     };
     let is_recorded = |command: &Command| matches!(command, Command::Record(_));
@@ -197,6 +204,7 @@ fn requeue(observed: &Observation, findings: &Findings, plan: &Plan) -> Duration
         Some(_) if standby::unpromoted(&plan.status).is_none() => WAITING,
         _ if findings.invalid.is_some() || findings.blocked.is_some() => BLOCKED,
         _ if plan.status.slot_map.is_none() => WAITING,
+        _ if maintenance::is_due(&plan.status) => BLOCKED,
         _ => IDLE,
     }
 }

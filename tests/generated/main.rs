@@ -48,6 +48,10 @@ fn the_charts_definition_is_current() {
         "charts/pipelineoperator/crds/shardedpipeline.yaml",
         &format!("{HEADER}{}", crd::sharded_crd_yaml()),
     );
+    check(
+        "charts/pipelineoperator/crds/pipelineclass.yaml",
+        &format!("{HEADER}{}", crd::class_crd_yaml()),
+    );
 }
 
 #[test]

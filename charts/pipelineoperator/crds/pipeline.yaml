@@ -81,7 +81,6 @@ spec:
                       Session needs it. The command reveals the replication password. Defaults to false.
                     type: boolean
                   discovery:
-                    default: Open
                     description: |-
                       With `Password`, Dukes also require a password of the user `default`. A change restarts the
                       Dukes one at a time. Defaults to `Open`.
@@ -446,7 +445,9 @@ spec:
                     nullable: true
                     type: string
                   store:
-                    description: Where backups are kept. Each Pipeline needs its own prefix.
+                    description: >-
+                      Where backups are kept. Each Pipeline needs its own prefix. Required, unless
+                      the class has a store.
                     properties:
                       caSecret:
                         description: Secret whose `ca.crt` is trusted for the endpoint.
@@ -497,8 +498,6 @@ spec:
                     description: Time zone of the schedule, such as `Europe/Berlin`. Defaults to `Etc/UTC`.
                     nullable: true
                     type: string
-                required:
-                - store
                 type: object
               binding:
                 description: >-
@@ -506,8 +505,7 @@ spec:
                   Binding format.
                 properties:
                   enabled:
-                    default: true
-                    description: Create the Secret. `false` deletes it.
+                    description: Create the Secret. `false` deletes it. Defaults to `true`.
                     type: boolean
                   template:
                     additionalProperties:
@@ -776,6 +774,13 @@ spec:
                 x-kubernetes-validations:
                 - message: set at most one of backup, time, before and rdb
                   rule: "(has(self.backup) ? 1 : 0) + (has(self.time) ? 1 : 0) + (has(self.before) ? 1 : 0) + (has(self.rdb) ? 1 : 0) <= 1"
+              className:
+                description: |-
+                  The `PipelineClass` that supplies the fields that this spec omits. `""` names none. Defaults to the class that the group was
+                  created with.
+                maxLength: 253
+                nullable: true
+                type: string
               defaultUserPermissions:
                 description: |-
                   ACL rules of the user `default`, such as `~* &* +@all -flushall`, applied without restarts. Anything that is not granted
@@ -805,8 +810,7 @@ spec:
                     type: integer
                 type: object
               duke:
-                default:
-                  replicas: 3
+                default: {}
                 description: "The Dukes: sentinels that monitor the master and perform failover."
                 properties:
                   affinity:
@@ -1228,10 +1232,9 @@ spec:
                     description: The disruption budget of the Duke pods.
                     properties:
                       enabled:
-                        default: true
                         description: |-
                           Create the budget. Without it, node drains can evict all pods at once, including the last
-                          copy of the data.
+                          copy of the data. Defaults to `true`.
                         type: boolean
                     type: object
                   downAfterMilliseconds:
@@ -1263,8 +1266,7 @@ spec:
                           to `false`.
                         type: boolean
                       enabled:
-                        default: false
-                        description: Run the exporter.
+                        description: Run the exporter. Defaults to `false`.
                         type: boolean
                       env:
                         description: Additional environment variables.
@@ -1564,11 +1566,10 @@ spec:
                     nullable: true
                     type: integer
                   replicas:
-                    default: 3
                     description: |-
                       Number of Dukes: 1, or from 3 to 9. Prefer odd numbers: four tolerate no more failures than
                       three. With one data pod, 0 makes a group of one pod, which borrows a replica for updates
-                      and drains.
+                      and drains. Defaults to `3`.
                     format: int32
                     type: integer
                     x-kubernetes-validations:
@@ -1737,7 +1738,7 @@ spec:
                 type: object
                 x-kubernetes-validations:
                 - message: "spec.duke.quorum: must be between 1 and spec.duke.replicas; omit it to use a majority"
-                  rule: "!has(self.quorum) || (self.quorum >= 1 && self.quorum <= self.replicas)"
+                  rule: "!has(self.quorum) || (self.quorum >= 1 && self.quorum <= self.?replicas.orValue(3))"
               durability:
                 description: |-
                   Which writes survive the loss of the master. With `Async`, a partitioned master keeps accepting
@@ -1841,8 +1842,7 @@ spec:
                     description: The `PodMonitor` `pipeline-<NAME>`, which scrapes Dukes, agents and exporters.
                     properties:
                       enabled:
-                        default: false
-                        description: Create the `PodMonitor`. `false` deletes it.
+                        description: Create the `PodMonitor`. `false` deletes it. Defaults to `false`.
                         type: boolean
                       interval:
                         description: Scrape interval, such as `30s`. Defaults to the global Prometheus interval.
@@ -1861,8 +1861,7 @@ spec:
                       operator's metrics.
                     properties:
                       enabled:
-                        default: false
-                        description: Create the `PrometheusRule`. `false` deletes it.
+                        description: Create the `PrometheusRule`. `false` deletes it. Defaults to `false`.
                         type: boolean
                       labels:
                         additionalProperties:
@@ -2082,10 +2081,9 @@ spec:
                         maxItems: 32
                         type: array
                       enabled:
-                        default: false
                         description: >-
                           Create the policies. They always admit the group's pods, the operator and
-                          metrics scrapes.
+                          metrics scrapes. Defaults to `false`.
                         type: boolean
                       ipBlocks:
                         description: IP ranges that may connect in addition to `clients`.
@@ -2227,8 +2225,7 @@ spec:
                 nullable: true
                 type: boolean
               pipeline:
-                default:
-                  replicas: 3
+                default: {}
                 description: "The data pods: one Redis or Valkey master and its replicas."
                 properties:
                   affinity:
@@ -2669,10 +2666,9 @@ spec:
                     description: The disruption budget of the data pods.
                     properties:
                       enabled:
-                        default: true
                         description: |-
                           Create the budget. Without it, node drains can evict all pods at once, including the last
-                          copy of the data.
+                          copy of the data. Defaults to `true`.
                         type: boolean
                     type: object
                   exporter:
@@ -2694,8 +2690,7 @@ spec:
                           to `false`.
                         type: boolean
                       enabled:
-                        default: false
-                        description: Run the exporter.
+                        description: Run the exporter. Defaults to `false`.
                         type: boolean
                       env:
                         description: Additional environment variables.
@@ -3136,8 +3131,7 @@ spec:
                           rule: "!has(self.hostNetwork) || !self.hostNetwork"
                     type: object
                   replicas:
-                    default: 3
-                    description: Number of data pods including the master, from 1 to 64.
+                    description: Number of data pods including the master, from 1 to 64. Defaults to `3`.
                     format: int32
                     type: integer
                     x-kubernetes-validations:
@@ -3287,8 +3281,9 @@ spec:
                             x-kubernetes-int-or-string: true
                         type: object
                       keepAfterDeletion:
-                        default: true
-                        description: Keep the PVCs when the Pipeline or its StatefulSet is deleted.
+                        description: >-
+                          Keep the PVCs when the Pipeline or its StatefulSet is deleted. Defaults to
+                          `true`.
                         type: boolean
                       persistentVolumeClaim:
                         description: |-
@@ -4067,7 +4062,6 @@ spec:
                     - name
                     type: object
                   plaintext:
-                    default: Denied
                     description: |-
                       Whether clients may also connect without TLS, for example during a migration. Defaults to
                       `Denied`.
@@ -4249,6 +4243,54 @@ spec:
                     type: string
                 required:
                 - name
+                type: object
+              class:
+                description: What the group has from its `PipelineClass`.
+                nullable: true
+                properties:
+                  applied:
+                    description: >-
+                      The defaults that the group has taken. During an update, those of
+                      `maintenance.update.class` apply.
+                    nullable: true
+                    properties:
+                      defaults:
+                        description: Those defaults as JSON, with the group's former values for the fields in `held`.
+                        type: string
+                      digest:
+                        description: Identifies the class's `spec.defaults`.
+                        type: string
+                      held:
+                        description: >-
+                          The fields whose change would have cost the group a protection, a login or an
+                          address.
+                        items:
+                          type: string
+                        type: array
+                      name:
+                        description: Name of the class.
+                        type: string
+                    required:
+                    - digest
+                    - name
+                    type: object
+                  name:
+                    default: ""
+                    description: The class that the group follows. Empty if the spec declines classes.
+                    type: string
+                  outsideLimits:
+                    description: The limits of the class that the group exceeds.
+                    items:
+                      type: string
+                    type: array
+                  usage:
+                    additionalProperties:
+                      format: int64
+                      type: integer
+                    description: >-
+                      The sizes and missing protections of the last accepted spec. A stricter limit
+                      does not take them away.
+                    type: object
                 type: object
               conditions:
                 default: []
@@ -4576,6 +4618,30 @@ spec:
                     description: The pending, current or last automatic update.
                     nullable: true
                     properties:
+                      class:
+                        description: Defaults of the group's class that the update brings.
+                        nullable: true
+                        properties:
+                          defaults:
+                            description: Those defaults as JSON, with the group's former values for the fields in `held`.
+                            type: string
+                          digest:
+                            description: Identifies the class's `spec.defaults`.
+                            type: string
+                          held:
+                            description: >-
+                              The fields whose change would have cost the group a protection, a login or an
+                              address.
+                            items:
+                              type: string
+                            type: array
+                          name:
+                            description: Name of the class.
+                            type: string
+                        required:
+                        - digest
+                        - name
+                        type: object
                       image:
                         description: Server patch release that the update brings.
                         nullable: true
@@ -5073,6 +5139,9 @@ spec:
         - fieldPath: .spec.noPassword
           message: contradicts auth; remove one of them
           rule: "!has(self.spec.auth) || !has(self.spec.noPassword) || !self.spec.noPassword"
+        - fieldPath: .spec.backup.store
+          message: is required, unless className names a PipelineClass that has a store
+          rule: "!has(self.spec.backup) || has(self.spec.backup.store) || has(self.spec.className)"
         - fieldPath: .spec.networking.external
           message: requires authentication; remove noPassword, and set auth, for example to {}
           rule: "!self.?spec.?networking.?external.hasValue() || !self.?spec.?noPassword.orValue(false)"

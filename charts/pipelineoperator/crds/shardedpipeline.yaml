@@ -73,11 +73,7 @@ spec:
                 nullable: true
                 type: boolean
               template:
-                default:
-                  duke:
-                    replicas: 3
-                  pipeline:
-                    replicas: 3
+                default: {}
                 description: The spec of each shard's Pipeline. The image defaults to Valkey 9.1.
                 properties:
                   auth:
@@ -92,7 +88,6 @@ spec:
                           Session needs it. The command reveals the replication password. Defaults to false.
                         type: boolean
                       discovery:
-                        default: Open
                         description: |-
                           With `Password`, Dukes also require a password of the user `default`. A change restarts the
                           Dukes one at a time. Defaults to `Open`.
@@ -457,7 +452,9 @@ spec:
                         nullable: true
                         type: string
                       store:
-                        description: Where backups are kept. Each Pipeline needs its own prefix.
+                        description: >-
+                          Where backups are kept. Each Pipeline needs its own prefix. Required, unless
+                          the class has a store.
                         properties:
                           caSecret:
                             description: Secret whose `ca.crt` is trusted for the endpoint.
@@ -508,8 +505,6 @@ spec:
                         description: Time zone of the schedule, such as `Europe/Berlin`. Defaults to `Etc/UTC`.
                         nullable: true
                         type: string
-                    required:
-                    - store
                     type: object
                   binding:
                     description: >-
@@ -517,8 +512,7 @@ spec:
                       Binding format.
                     properties:
                       enabled:
-                        default: true
-                        description: Create the Secret. `false` deletes it.
+                        description: Create the Secret. `false` deletes it. Defaults to `true`.
                         type: boolean
                       template:
                         additionalProperties:
@@ -787,6 +781,13 @@ spec:
                     x-kubernetes-validations:
                     - message: set at most one of backup, time, before and rdb
                       rule: "(has(self.backup) ? 1 : 0) + (has(self.time) ? 1 : 0) + (has(self.before) ? 1 : 0) + (has(self.rdb) ? 1 : 0) <= 1"
+                  className:
+                    description: |-
+                      The `PipelineClass` that supplies the fields that this spec omits. `""` names none. Defaults to the class that the group was
+                      created with.
+                    maxLength: 253
+                    nullable: true
+                    type: string
                   defaultUserPermissions:
                     description: |-
                       ACL rules of the user `default`, such as `~* &* +@all -flushall`, applied without restarts. Anything that is not granted
@@ -816,8 +817,7 @@ spec:
                         type: integer
                     type: object
                   duke:
-                    default:
-                      replicas: 3
+                    default: {}
                     description: "The Dukes: sentinels that monitor the master and perform failover."
                     properties:
                       affinity:
@@ -1239,10 +1239,9 @@ spec:
                         description: The disruption budget of the Duke pods.
                         properties:
                           enabled:
-                            default: true
                             description: |-
                               Create the budget. Without it, node drains can evict all pods at once, including the last
-                              copy of the data.
+                              copy of the data. Defaults to `true`.
                             type: boolean
                         type: object
                       downAfterMilliseconds:
@@ -1274,8 +1273,7 @@ spec:
                               to `false`.
                             type: boolean
                           enabled:
-                            default: false
-                            description: Run the exporter.
+                            description: Run the exporter. Defaults to `false`.
                             type: boolean
                           env:
                             description: Additional environment variables.
@@ -1575,11 +1573,10 @@ spec:
                         nullable: true
                         type: integer
                       replicas:
-                        default: 3
                         description: |-
                           Number of Dukes: 1, or from 3 to 9. Prefer odd numbers: four tolerate no more failures than
                           three. With one data pod, 0 makes a group of one pod, which borrows a replica for updates
-                          and drains.
+                          and drains. Defaults to `3`.
                         format: int32
                         type: integer
                         x-kubernetes-validations:
@@ -1748,7 +1745,7 @@ spec:
                     type: object
                     x-kubernetes-validations:
                     - message: "spec.duke.quorum: must be between 1 and spec.duke.replicas; omit it to use a majority"
-                      rule: "!has(self.quorum) || (self.quorum >= 1 && self.quorum <= self.replicas)"
+                      rule: "!has(self.quorum) || (self.quorum >= 1 && self.quorum <= self.?replicas.orValue(3))"
                   durability:
                     description: |-
                       Which writes survive the loss of the master. With `Async`, a partitioned master keeps accepting
@@ -1852,8 +1849,7 @@ spec:
                         description: The `PodMonitor` `pipeline-<NAME>`, which scrapes Dukes, agents and exporters.
                         properties:
                           enabled:
-                            default: false
-                            description: Create the `PodMonitor`. `false` deletes it.
+                            description: Create the `PodMonitor`. `false` deletes it. Defaults to `false`.
                             type: boolean
                           interval:
                             description: Scrape interval, such as `30s`. Defaults to the global Prometheus interval.
@@ -1872,8 +1868,7 @@ spec:
                           operator's metrics.
                         properties:
                           enabled:
-                            default: false
-                            description: Create the `PrometheusRule`. `false` deletes it.
+                            description: Create the `PrometheusRule`. `false` deletes it. Defaults to `false`.
                             type: boolean
                           labels:
                             additionalProperties:
@@ -2093,10 +2088,9 @@ spec:
                             maxItems: 32
                             type: array
                           enabled:
-                            default: false
                             description: >-
                               Create the policies. They always admit the group's pods, the operator and
-                              metrics scrapes.
+                              metrics scrapes. Defaults to `false`.
                             type: boolean
                           ipBlocks:
                             description: IP ranges that may connect in addition to `clients`.
@@ -2238,8 +2232,7 @@ spec:
                     nullable: true
                     type: boolean
                   pipeline:
-                    default:
-                      replicas: 3
+                    default: {}
                     description: "The data pods: one Redis or Valkey master and its replicas."
                     properties:
                       affinity:
@@ -2680,10 +2673,9 @@ spec:
                         description: The disruption budget of the data pods.
                         properties:
                           enabled:
-                            default: true
                             description: |-
                               Create the budget. Without it, node drains can evict all pods at once, including the last
-                              copy of the data.
+                              copy of the data. Defaults to `true`.
                             type: boolean
                         type: object
                       exporter:
@@ -2705,8 +2697,7 @@ spec:
                               to `false`.
                             type: boolean
                           enabled:
-                            default: false
-                            description: Run the exporter.
+                            description: Run the exporter. Defaults to `false`.
                             type: boolean
                           env:
                             description: Additional environment variables.
@@ -3147,8 +3138,7 @@ spec:
                               rule: "!has(self.hostNetwork) || !self.hostNetwork"
                         type: object
                       replicas:
-                        default: 3
-                        description: Number of data pods including the master, from 1 to 64.
+                        description: Number of data pods including the master, from 1 to 64. Defaults to `3`.
                         format: int32
                         type: integer
                         x-kubernetes-validations:
@@ -3298,8 +3288,9 @@ spec:
                                 x-kubernetes-int-or-string: true
                             type: object
                           keepAfterDeletion:
-                            default: true
-                            description: Keep the PVCs when the Pipeline or its StatefulSet is deleted.
+                            description: >-
+                              Keep the PVCs when the Pipeline or its StatefulSet is deleted. Defaults to
+                              `true`.
                             type: boolean
                           persistentVolumeClaim:
                             description: |-
@@ -4078,7 +4069,6 @@ spec:
                         - name
                         type: object
                       plaintext:
-                        default: Denied
                         description: |-
                           Whether clients may also connect without TLS, for example during a migration. Defaults to
                           `Denied`.
@@ -4216,6 +4206,54 @@ spec:
                 required:
                 - name
                 type: object
+              class:
+                description: What the group has from its `PipelineClass`.
+                nullable: true
+                properties:
+                  applied:
+                    description: >-
+                      The defaults that the group has taken. During an update, those of
+                      `maintenance.update.class` apply.
+                    nullable: true
+                    properties:
+                      defaults:
+                        description: Those defaults as JSON, with the group's former values for the fields in `held`.
+                        type: string
+                      digest:
+                        description: Identifies the class's `spec.defaults`.
+                        type: string
+                      held:
+                        description: >-
+                          The fields whose change would have cost the group a protection, a login or an
+                          address.
+                        items:
+                          type: string
+                        type: array
+                      name:
+                        description: Name of the class.
+                        type: string
+                    required:
+                    - digest
+                    - name
+                    type: object
+                  name:
+                    default: ""
+                    description: The class that the group follows. Empty if the spec declines classes.
+                    type: string
+                  outsideLimits:
+                    description: The limits of the class that the group exceeds.
+                    items:
+                      type: string
+                    type: array
+                  usage:
+                    additionalProperties:
+                      format: int64
+                      type: integer
+                    description: >-
+                      The sizes and missing protections of the last accepted spec. A stricter limit
+                      does not take them away.
+                    type: object
+                type: object
               conditions:
                 default: []
                 description: Standard Kubernetes conditions.
@@ -4305,6 +4343,82 @@ spec:
                 format: date-time
                 nullable: true
                 type: string
+              maintenance:
+                description: >-
+                  The update to a changed class. Each shard records its other automatic updates
+                  itself.
+                nullable: true
+                properties:
+                  image:
+                    description: Patch release that replaces the default image, or the spec's series tag.
+                    nullable: true
+                    type: string
+                  memory:
+                    description: Memory limit that the servers have grown to.
+                    nullable: true
+                    type: string
+                  storage:
+                    description: Size that the PVCs have grown, or are growing, to.
+                    nullable: true
+                    type: string
+                  update:
+                    description: The pending, current or last automatic update.
+                    nullable: true
+                    properties:
+                      class:
+                        description: Defaults of the group's class that the update brings.
+                        nullable: true
+                        properties:
+                          defaults:
+                            description: Those defaults as JSON, with the group's former values for the fields in `held`.
+                            type: string
+                          digest:
+                            description: Identifies the class's `spec.defaults`.
+                            type: string
+                          held:
+                            description: >-
+                              The fields whose change would have cost the group a protection, a login or an
+                              address.
+                            items:
+                              type: string
+                            type: array
+                          name:
+                            description: Name of the class.
+                            type: string
+                        required:
+                        - digest
+                        - name
+                        type: object
+                      image:
+                        description: Server patch release that the update brings.
+                        nullable: true
+                        type: string
+                      operator:
+                        description: The operator's version, and a hash of its default Duke and exporter images.
+                        type: string
+                      since:
+                        description: >-
+                          When the update became available, changed its stage after starting, or last
+                          made progress.
+                        format: date-time
+                        type: string
+                      stage:
+                        description: "`Pending`, `Queued`, `Running`, `Settling`, `Suspended`, `Failed` or `Done`."
+                        type: string
+                      startedAt:
+                        description: When the update started.
+                        format: date-time
+                        nullable: true
+                        type: string
+                      templates:
+                        description: Whether the update brings that operator's pod templates.
+                        type: boolean
+                    required:
+                    - operator
+                    - since
+                    - stage
+                    type: object
+                type: object
               observedGeneration:
                 description: The `metadata.generation` that this status describes.
                 format: int64
@@ -4543,6 +4657,9 @@ spec:
         - fieldPath: .spec.template.noPassword
           message: contradicts auth; remove one of them
           rule: "!has(self.spec.template.auth) || !has(self.spec.template.noPassword) || !self.spec.template.noPassword"
+        - fieldPath: .spec.template.backup.store
+          message: is required, unless className names a PipelineClass that has a store
+          rule: "!has(self.spec.template.backup) || has(self.spec.template.backup.store) || has(self.spec.template.className)"
         - fieldPath: .spec.template.pipeline.storage
           message: >-
             cannot change from PVCs to emptyDir, or lose its size; revert the change, or

@@ -19,7 +19,6 @@ use crate::{
         quantity,
     },
     kubernetes::store::Caches,
-    render::stateful_set::requested_size,
 };
 
 /// What the planner needs to know about a PVC.
@@ -79,7 +78,7 @@ fn volume(claim: &PersistentVolumeClaim) -> Option<VolumeFacts> {
         created: claim.metadata.creation_timestamp.as_ref().map(|it| it.0),
         has_template_name: false,
         class: spec.storage_class_name.clone(),
-        request: requested_size(spec).and_then(quantity::bytes),
+        request: quantity::requested_size(spec).and_then(quantity::bytes),
         capacity: capacity.and_then(quantity::bytes),
         is_blank: spec.volume_name.is_none() && spec.selector.is_none() && !has_source,
         awaits_mount_since: pending.and_then(|it| Some(it.last_transition_time.as_ref()?.0)),
@@ -93,17 +92,21 @@ pub(super) fn of(caches: &Caches, pipeline: &Pipeline, names: &Names) -> BTreeMa
     let namespace = pipeline.metadata.namespace.as_deref().unwrap_or_default();
     let born = pipeline.metadata.creation_timestamp.as_ref();
     let found = caches.claims.of_pipeline(namespace, names.pipeline());
-    let prefix = format!("{}-{}-", template(pipeline), names.data());
+    let template = template(pipeline);
+    let prefix = format!("{template}-{}-", names.data());
     let found = found
         .iter()
         .filter(|claim| !is_foreign(claim, names) || claim.name_any().starts_with(&prefix))
         .filter_map(|claim| Some((ordinal(claim, names)?, facts(claim, names, born)?)));
-    by_ordinal(found.collect(), template(pipeline), names)
+    by_ordinal(found.collect(), &template, names)
 }
 
 /// The name of the data volume in the spec.
-fn template(pipeline: &Pipeline) -> &str {
-    pipeline.spec.pipeline.volume_name().unwrap_or(DATA_VOLUME)
+fn template(pipeline: &Pipeline) -> String {
+    let has_class = pipeline.status.iter().any(|it| it.class.is_some());
+    let effective = has_class.then(|| pipeline.effective());
+    let data = &effective.as_ref().unwrap_or(pipeline).spec.pipeline;
+    data.volume_name().unwrap_or(DATA_VOLUME).to_owned()
 }
 
 /// One claim for each ordinal. Others are from an earlier Pipeline with another claim template.

@@ -40,7 +40,7 @@ pub fn halt(
     let unsupported = unsupported_pods(desired, observed);
     let why = unsupported.as_deref().map_or(why, Halt::UnsupportedPods);
     let mut status = status::halted(&now, why, state);
-    maintenance::suspend(desired, observed, &mut status);
+    maintenance::suspend(observed, &mut status);
     remedy::adapt(&halted, &mut status);
     let steps = match why {
         Halt::UnsupportedPods(_) => Vec::new(),

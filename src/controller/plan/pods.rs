@@ -5,7 +5,7 @@ pub(super) mod divergence;
 pub(super) mod growth;
 pub(super) mod hibernation;
 pub(super) mod one_pod;
-pub(super) mod progress;
+pub(crate) mod progress;
 pub(super) mod resize;
 pub(super) mod retained;
 pub mod roll;

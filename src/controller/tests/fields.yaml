@@ -8,6 +8,8 @@
 #
 # `with`, `ignore` and `isInvisible` also apply to the fields below.
 
+# The tests of defaults/class cover it.
+className: { values: [""], isInvisible: true }
 auth:
   with: { auth: { secret: { name: one } } }
 auth.users:
@@ -192,6 +194,7 @@ bootstrap.time: { values: [latest, "2027-01-01T12:00:00Z"] }
 
 standby:
   with: { standby: { source: { address: "old:6379", secretName: one } } }
+standby.fencedAt: { values: [["0123456789abcdef0123456789abcdef01234567:1"]], isInvisible: true }
 standby.podTemplate.spec: *pod
 standby.resources: *resources
 standby.source.address: &address { values: ["one:6379", "two:6379"] }

@@ -7,6 +7,8 @@
 
 pub mod access;
 pub mod cert_manager;
+#[expect(clippy::duplicated_attributes, reason = "printer columns share types")]
+pub mod class;
 pub mod condition;
 pub mod crd;
 pub mod defaults;
@@ -21,6 +23,7 @@ pub mod maintenance;
 pub mod mover;
 pub mod names;
 #[expect(
+    dead_code,
     unreachable_pub,
     reason = "the derive of KubeSchema repeats the type inside a function"
 )]
@@ -49,6 +52,7 @@ pub mod spec;
 pub mod status;
 pub mod yaml;
 
+pub use class::PipelineClass;
 pub use condition::{ConditionType, Verdict};
 pub use crd::crd_yaml;
 pub use pipeline::{DataSpec, DukeSpec, Pipeline, PipelineSpec, ServicesSpec};

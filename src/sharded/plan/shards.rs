@@ -51,6 +51,7 @@ pub(in crate::sharded) fn sample(observed: &Observation) -> Pipeline {
 fn from_template(observed: &Observation, index: u16) -> PipelineSpec {
     let names = Names::new(&observed.parent.name_any());
     let mut spec = observed.parent.spec.template.clone();
+    spec.class_name = None;
     spec.pipeline.image = Some(image(observed));
     if let Some(auth) = &mut spec.auth {
         auth.secret.get_or_insert_with(|| PasswordSecret {
@@ -261,7 +262,12 @@ impl Renderer<'_> {
         let record = record.unwrap_or_else(|| self.record.text());
         let mut annotations = BTreeMap::new();
         annotations.extend((!self.is_copying).then(|| (SLOT_MAP.to_owned(), record)));
-        let passed_on = [label::RESTARTED_AT, label::DEFAULTS, label::CHART_VALUES];
+        let passed_on = [
+            label::RESTARTED_AT,
+            label::DEFAULTS,
+            label::CLASS,
+            label::CHART_VALUES,
+        ];
         let passed_on = passed_on.map(|key| parent.annotations().get_key_value(key));
         annotations.extend(
             passed_on

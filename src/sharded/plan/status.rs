@@ -74,6 +74,7 @@ pub(super) fn complete(observed: &Observation, findings: &Findings, plan: &mut P
         .map(|why| (Reason::InvalidSpec, why));
     let of_spec = invalid.or_else(|| Some((Reason::SpecWarning, doubts?)));
     let is_held = matches!(unready, Some((Reason::Paused | Reason::Hibernated, _)));
+    let update = maintenance::update(observed, unready.is_none(), status);
     let ready = judged(ConditionType::Ready, unready);
     let progress = condition::progress(&ready, obstacle(observed, findings), is_held);
     let mut verdicts = vec![
@@ -89,7 +90,7 @@ pub(super) fn complete(observed: &Observation, findings: &Findings, plan: &mut P
         [
             external::verdict(observed),
             loss::verdict(observed),
-            maintenance::verdict(observed),
+            maintenance::verdict(observed, update),
             progress,
         ]
         .into_iter()

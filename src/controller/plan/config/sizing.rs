@@ -442,6 +442,26 @@ fn has_overrun(now: &GroupView<'_>, state: &ConfigState, observations: &Observat
     state.replication.failures() > 0 || now.master.and_then(age).is_some_and(|it| it < OVERRUN)
 }
 
+/// Why the data pods could not hold the present data with the `offered` settings. Grown memory stays, up to `bound`.
+pub(crate) fn refusal(
+    now: &GroupView<'_>,
+    offered: &Request,
+    bound: Option<u64>,
+) -> Option<String> {
+    let present = now.desired.config.sizing.as_ref()?;
+    let offered = &Request {
+        limit: offered
+            .limit
+            .map(|it| it.max(present.limit.min(bound).unwrap_or(0))),
+        is_paced: present.is_paced,
+        has_gate: present.has_gate,
+        ..offered.clone()
+    };
+    let is_managed = is_managed(now, offered);
+    let blocker = incompatible_image(now, offered).or_else(|| too_small(now, offered, is_managed));
+    blocker.map(|(_, why)| why)
+}
+
 /// Blocks a lower memory limit that the data does not fit into.
 fn too_small(now: &GroupView<'_>, request: &Request, is_managed: bool) -> Option<(Reason, String)> {
     let ((pod, report), limit) = (fullest(now)?, request.limit?);

@@ -5,9 +5,12 @@ use std::sync::Arc;
 use jiff::SignedDuration;
 use kube::ResourceExt as _;
 
+use super::sizing;
 use crate::{
     api::{
-        Pipeline, label,
+        Pipeline,
+        class::{GroupClass, Revision},
+        label,
         maintenance::{MaintenanceSpec, growth::bytes, window::Window},
         resolved::Resolved,
     },
@@ -39,6 +42,29 @@ pub(crate) enum Turn {
     Stopped(String),
 }
 
+/// What a group has from its class, and what the class offers it.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub(crate) struct ClassRequest {
+    pub(crate) status: Option<Box<GroupClass>>,
+    pub(crate) offer: Option<Box<ClassOffer>>,
+    /// The revision that takes a running update back. `None` while the class is missing or invalid, which changes no group.
+    pub(crate) rollback: Option<Box<Revision>>,
+}
+
+/// A revision of the class that would change the group.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub(crate) struct ClassOffer {
+    pub(crate) revision: Revision,
+    /// The window with that revision. A class can thus move the window without waiting for the old one.
+    pub(crate) window: Option<Window>,
+    /// The data pods with that revision, if it gives a valid spec.
+    pub(crate) sizing: Option<sizing::Request>,
+    /// The memory limit that they may grow to, in bytes.
+    pub(crate) memory_bound: Option<u64>,
+    /// Why the spec shows that the group cannot take it.
+    pub(crate) obstacle: Option<String>,
+}
+
 /// `spec.maintenance`, and what the reconcile has learnt from the fleet.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(crate) struct Request {
@@ -49,6 +75,7 @@ pub(crate) struct Request {
     pub(crate) patchable_image: Option<String>,
     /// The memory limit that a new shard starts with, in bytes.
     pub(crate) initial_memory: Option<u64>,
+    pub(crate) class: ClassRequest,
     pub(crate) offer: Arc<Offer>,
     /// The answer for the update in the stored status.
     pub(crate) turn: Turn,

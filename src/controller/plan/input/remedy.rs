@@ -6,13 +6,14 @@ use super::Requirements;
 use crate::api::{PipelineStatus, maintenance::growth::GrowTo, share};
 
 /// The fields of a Pipeline's spec that a sharded Pipeline has in its template.
-const TEMPLATE_FIELDS: [&str; 26] = [
+const TEMPLATE_FIELDS: [&str; 27] = [
     "auth",
     "automaticFailover",
     "backup",
     "binding",
     "bindings",
     "bootstrap",
+    "className",
     "defaultUserPermissions",
     "discovery",
     "duke",

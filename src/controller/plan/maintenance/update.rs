@@ -1,6 +1,7 @@
-//! Takes one group's automatic update through its stages. Pure.
+//! Takes one group's automatic update through its stages, for either kind. Pure.
 //!
-//! A patch release enters `status.maintenance.image` only when its update is done, so a failed one can be taken back.
+//! A patch release enters `status.maintenance.image`, and a class `status.class`, only when its update is done, so a failed one can
+//! be taken back.
 //! Messages name nothing that changes while other groups update, or each of those would rewrite every waiting status.
 
 use jiff::{SignedDuration, Timestamp};
@@ -9,97 +10,132 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use super::Finding;
 use crate::{
     api::{
-        ConditionType, MasterUpdateStrategy, PipelineStatus, Reason, condition,
-        maintenance::{AutomaticUpdate, MaintenanceStatus, UpdateStage, patch},
+        Reason,
+        class::{GroupClass, Revision},
+        maintenance::{AutomaticUpdate, MaintenanceStatus, UpdateStage, patch, window::Window},
     },
-    controller::plan::{
-        input::{
-            maintenance::{Request, Turn},
-            mode::{Activity, Change},
-            view::GroupView,
-        },
-        pods::progress,
-    },
+    controller::plan::input::maintenance::{Request, Turn},
 };
 
+/// The blocker of a group whose master only the user may replace.
+pub(crate) const SUPERVISED: &str = "needs a switchover; remove spec.pipeline.masterUpdateStrategy";
 /// An update that has waited for so long, and has missed a window, is overdue.
 const OVERDUE: SignedDuration = SignedDuration::from_hours(14 * 24);
 /// How often a long sync is recorded as progress.
 const PROGRESS_INTERVAL: SignedDuration = SignedDuration::from_mins(1);
 
-/// Advances `state.update` by at most one stage.
-pub(super) fn plan(
-    now: &GroupView<'_>,
-    is_behind: bool,
-    status: &PipelineStatus,
-    state: &mut MaintenanceStatus,
-) -> Option<Finding> {
-    let group = Group {
-        now,
-        request: &now.desired.maintenance,
-        status,
-        is_behind,
-    };
-    group.forget_inapplicable_images(state);
-    match state.update.take() {
-        Some(update) if update.stage.is_active() => {
-            state.update = group.advance(update, state);
-            state.update.as_ref().map(|it| group.report(it))
-        }
-        before => {
-            let (update, finding) = group.wait(before, state)?;
-            state.update = Some(update);
-            Some(finding)
-        }
-    }
-}
-
 /// Frees the slot of an update that cannot continue.
-pub(super) fn suspend(now: &GroupView<'_>, update: &mut AutomaticUpdate) {
+pub(crate) fn suspend(now: Timestamp, update: &mut AutomaticUpdate) {
     if update.stage.holds_slot() {
         enter(now, update, UpdateStage::Suspended);
     }
 }
 
 /// The time as the API server stores it.
-fn stamp(now: &GroupView<'_>) -> Time {
-    let time = now.observed.time;
-    Time(Timestamp::from_second(time.as_second()).unwrap_or(time))
+fn stamp(now: Timestamp) -> Time {
+    Time(Timestamp::from_second(now.as_second()).unwrap_or(now))
 }
 
-fn enter(now: &GroupView<'_>, update: &mut AutomaticUpdate, stage: UpdateStage) {
+fn enter(now: Timestamp, update: &mut AutomaticUpdate, stage: UpdateStage) {
     (update.stage, update.since) = (stage, stamp(now));
 }
 
-fn start(now: &GroupView<'_>, update: &mut AutomaticUpdate) {
+fn start(now: Timestamp, update: &mut AutomaticUpdate) {
     enter(now, update, UpdateStage::Running);
     update.started_at = Some(stamp(now));
 }
 
-struct Group<'a> {
-    now: &'a GroupView<'a>,
-    request: &'a Request,
-    /// The status of this plan.
-    status: &'a PipelineStatus,
-    is_behind: bool,
+/// The state of a group, as far as its update depends on it.
+#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
+pub(crate) struct Group<'a> {
+    pub(crate) request: &'a Request,
+    pub(crate) name: &'a str,
+    pub(crate) time: Timestamp,
+    pub(crate) is_ready: bool,
+    /// Whether a live workload has an outdated pod template.
+    pub(crate) is_behind: bool,
+    pub(crate) is_asleep: bool,
+    pub(crate) is_paused: bool,
+    /// Whether a rolling update may continue.
+    pub(crate) may_update: bool,
+    /// Whether the running update has made no progress for too long.
+    pub(crate) is_stalled: bool,
+    /// Whether it waits for something that may rightly take long.
+    pub(crate) is_busy: bool,
+    /// The crash of a pod that it has replaced.
+    pub(crate) crash: Option<String>,
+    /// Why the spec allows no automatic update, with the remedy.
+    pub(crate) blocker: Option<&'static str>,
+    /// Why the data does not fit the offered class.
+    pub(crate) misfit: Option<String>,
+    pub(crate) server_version: Option<&'a str>,
+    pub(crate) phase_reason: Option<&'a str>,
 }
 
 impl Group<'_> {
-    fn is_ready(&self) -> bool {
-        condition::holds(&self.status.conditions, ConditionType::Ready) == Some(true)
+    /// Advances `state.update` by at most one stage. A finished update enters its revision in `class`.
+    pub(crate) fn plan(
+        &self,
+        state: &mut MaintenanceStatus,
+        class: Option<&mut GroupClass>,
+    ) -> Option<Finding> {
+        self.forget_inapplicable(state, class.as_deref());
+        let before = state.update.take();
+        let Some(update) = before.clone().filter(|it| it.stage.is_active()) else {
+            let (update, finding) = self.wait(before, state)?;
+            state.update = Some(update);
+            return Some(finding);
+        };
+        let mut update = self.advance(update, state)?;
+        let is_done = update.stage == UpdateStage::Done;
+        if let Some((class, taken)) = class.zip(update.class.as_deref_mut()).filter(|_| is_done) {
+            class.applied = Some(taken.clone());
+            // Other groups only compare the name and the digest.
+            taken.defaults.clear();
+        }
+        Some(self.report(state.update.insert(update)))
     }
 
     fn age(&self, update: &AutomaticUpdate) -> SignedDuration {
-        self.now.observed.time.duration_since(update.since.0)
+        self.time.duration_since(update.since.0)
     }
 
-    /// The user may have pinned the image, or chosen another series.
-    fn forget_inapplicable_images(&self, state: &mut MaintenanceStatus) {
+    fn window(&self) -> Option<&Window> {
+        let offered = self.request.class.offer.as_ref();
+        offered.map_or(self.request.window.as_deref(), |it| it.window.as_ref())
+    }
+
+    /// The revision of the class that the group should get next.
+    fn next_class(&self) -> Option<Box<Revision>> {
+        let offer = self.request.class.offer.as_ref()?;
+        Some(Box::new(offer.revision.clone()))
+    }
+
+    /// The revision that replaces that of a failed update: a correction that fits the group, or else the former one.
+    fn class_after_failure(&self) -> Option<Box<Revision>> {
+        let next = self
+            .next_class()
+            .filter(|_| self.class_obstacle().is_none());
+        next.or_else(|| self.request.class.rollback.clone())
+    }
+
+    /// Why the group cannot take the next revision.
+    fn class_obstacle(&self) -> Option<&String> {
+        let offer = self.request.class.offer.as_ref()?;
+        offer.obstacle.as_ref().or(self.misfit.as_ref())
+    }
+
+    /// The user may have pinned the image, or chosen another series or class.
+    fn forget_inapplicable(&self, state: &mut MaintenanceStatus, class: Option<&GroupClass>) {
         let base = self.request.patchable_image.as_deref();
         let is_foreign = |image: &str| base.is_none_or(|base| !patch::is_patch_of(image, base));
         state.image.take_if(|it| is_foreign(it));
         state.update.take_if(|update| {
-            update.image.take_if(|it| is_foreign(it)).is_some() && !update.templates
+            let image = update.image.take_if(|it| is_foreign(it));
+            let class = update
+                .class
+                .take_if(|it| class.is_none_or(|class| !class.may_take(it)));
+            (image.is_some() || class.is_some()) && update.targets().is_empty()
         });
     }
 
@@ -108,8 +144,7 @@ impl Group<'_> {
         let request = self.request;
         let image = state.image.as_ref().or(request.patchable_image.as_ref());
         let image = image.filter(|_| request.auto_update)?;
-        let running = self.status.server_version.as_deref();
-        patch::newest(&request.offer.patches, image, running)
+        patch::newest(&request.offer.patches, image, self.server_version)
     }
 
     /// Finds out whether an update is available, and starts it if nothing is in the way.
@@ -118,27 +153,26 @@ impl Group<'_> {
         before: Option<AutomaticUpdate>,
         state: &MaintenanceStatus,
     ) -> Option<(AutomaticUpdate, Finding)> {
-        if !self.request.auto_update {
-            return None;
-        }
-        let image = self.next_image(state);
-        let is_asleep = self.now.mode().activity == Activity::Hibernating;
-        if is_asleep || (image.is_none() && !self.is_behind) {
-            let done = before.filter(|it| it.stage == UpdateStage::Done)?;
+        let (image, class) = (self.next_image(state), self.next_class());
+        let templates = self.is_behind && self.request.auto_update;
+        if self.is_asleep || (image.is_none() && class.is_none() && !templates) {
+            let is_shown = |it: &AutomaticUpdate| self.request.auto_update || it.class.is_some();
+            let done = before.filter(|it| it.stage == UpdateStage::Done && is_shown(it))?;
             let finding = self.report(&done);
             return Some((done, finding));
         }
         let before = before.filter(|it| it.stage.is_waiting());
         let since = before.as_ref().map(|it| it.since.clone());
-        let since = since.unwrap_or_else(|| stamp(self.now));
+        let since = since.unwrap_or_else(|| stamp(self.time));
         let operator = &self.request.offer.operator;
-        let mut update = AutomaticUpdate::new(operator, self.is_behind, image, since);
+        let mut update = AutomaticUpdate::new(operator, templates, image, since);
+        update.class = class;
         let is_same = before.is_some_and(|it| it.targets() == update.targets());
         let turn = is_same.then_some(&self.request.turn);
         let (reason, why) = if let Some(obstacle) = self.obstacle(turn) {
             obstacle
         } else if turn == Some(&Turn::Granted) {
-            start(self.now, &mut update);
+            start(self.time, &mut update);
             let finding = self.report(&update);
             return Some((update, finding));
         } else {
@@ -161,7 +195,7 @@ impl Group<'_> {
         };
         let mut message = format!("the update to {} {why}", update.describe());
         let needs_user = matches!(reason, Reason::UpdateBlocked | Reason::UpdateOverdue);
-        if needs_user && !self.now.desired.pods.lifecycle.paused {
+        if needs_user && !self.is_paused {
             message.extend([". To update by hand, ", &self.by_hand(&update)]);
         }
         Some((update, (reason, message)))
@@ -169,7 +203,7 @@ impl Group<'_> {
 
     /// A restart applies the pod templates, but no patch release.
     fn by_hand(&self, update: &AutomaticUpdate) -> String {
-        let name = self.now.desired.names.pipeline();
+        let name = self.name;
         let image = update.image.iter();
         let image = image.map(|it| {
             format!("set spec.pipeline.image to {it} (which ends automatic patch releases)")
@@ -177,30 +211,35 @@ impl Group<'_> {
         let restart = update
             .templates
             .then(|| format!("run kubectl pipeline restart {name}"));
-        image.chain(restart).collect::<Vec<_>>().join(" and ")
+        let class = update.class.iter();
+        let class =
+            class.map(|_| "set the fields that the class has changed in the spec".to_owned());
+        image
+            .chain(class)
+            .chain(restart)
+            .collect::<Vec<_>>()
+            .join(" and ")
     }
 
     /// Why the group cannot ask for a slot.
     fn obstacle(&self, turn: Option<&Turn>) -> Option<Finding> {
-        let (desired, window) = (self.now.desired, self.request.window.as_ref());
+        let window = self.window();
         let blocked = |why: &str| Some((Reason::UpdateBlocked, why.to_owned()));
         let pending = |why: &str| Some((Reason::UpdatePending, format!("is waiting {why}")));
-        if desired.pods.lifecycle.paused {
+        if self.is_paused {
             pending("until spec.paused is removed")
-        } else if desired.data == 1 && desired.pods.one_pod.is_none() {
-            blocked(
-                "would stop the only data pod; set spec.duke.replicas to 0 so that the operator borrows a replica",
-            )
-        } else if desired.pods.lifecycle.master_update == MasterUpdateStrategy::Supervised {
-            blocked("needs a switchover; remove spec.pipeline.masterUpdateStrategy")
+        } else if let Some(why) = self.blocker {
+            blocked(why)
+        } else if let Some(why) = self.class_obstacle() {
+            blocked(&format!("does not fit this group: {why}"))
         } else if let Some(Turn::Stopped(group)) = turn {
             let why = format!(
                 "is stopped, because it has failed in Pipeline {group}; follow its condition Maintained"
             );
             Some((Reason::UpdateStopped, why))
-        } else if let Some(opens) = window.and_then(|it| it.closed_until(self.now.observed.time)) {
+        } else if let Some(opens) = window.and_then(|it| it.closed_until(self.time)) {
             pending(&format!("for the window at {opens}"))
-        } else if self.is_ready() {
+        } else if self.is_ready {
             None
         } else {
             pending("until the group is Ready")
@@ -208,11 +247,11 @@ impl Group<'_> {
     }
 
     fn is_overdue(&self, update: &AutomaticUpdate) -> bool {
-        let mut windows = self.request.window.iter();
+        let mut windows = self.window().into_iter();
         self.age(update) >= OVERDUE
             && windows.all(|window| {
                 let first = window.start(update.since.0);
-                first.is_some_and(|it| self.now.observed.time.duration_since(it) >= window.duration)
+                first.is_some_and(|it| self.time.duration_since(it) >= window.duration)
             })
     }
 
@@ -222,19 +261,23 @@ impl Group<'_> {
         mut update: AutomaticUpdate,
         state: &mut MaintenanceStatus,
     ) -> Option<AutomaticUpdate> {
-        let (now, before) = (self.now, update.stage);
+        let (now, before) = (self.time, update.stage);
         if before == UpdateStage::Failed && self.is_withdrawn(&update) {
             return self.repair(update, state);
         }
-        if before == UpdateStage::Failed && !self.request.auto_update {
+        if before == UpdateStage::Failed && !self.request.auto_update && update.class.is_none() {
             return None;
         }
-        if !now.may(Change::RollingUpdate) {
+        // Abandoning a class after an operator upgrade would restart the pods twice more.
+        if update.class.is_some() && update.operator != self.request.offer.operator {
+            (update.operator, update.templates) = (self.request.offer.operator.clone(), false);
+        }
+        if !self.may_update {
             suspend(now, &mut update);
             return Some(update);
         }
-        let has_crashed = progress::crash(now, &update).is_some();
-        let is_healthy = self.is_ready() && !has_crashed;
+        let has_crashed = self.crash.is_some();
+        let is_healthy = self.is_ready && !has_crashed;
         let next = match before {
             UpdateStage::Running | UpdateStage::Settling if has_crashed => UpdateStage::Failed,
             UpdateStage::Settling if is_healthy => {
@@ -247,12 +290,11 @@ impl Group<'_> {
             UpdateStage::Settling | UpdateStage::Suspended => UpdateStage::Running,
             // This operator cannot know whether the former one has written its templates.
             _ if is_healthy && update.operator != self.request.offer.operator => return None,
-            _ if is_healthy && !self.is_behind => UpdateStage::Settling,
-            UpdateStage::Running if progress::is_stalled(now, &update) => UpdateStage::Failed,
-            UpdateStage::Running
-                if self.age(&update) >= PROGRESS_INTERVAL
-                    && progress::is_busy(now, self.status) =>
-            {
+            _ if is_healthy && !(self.is_behind && update.renews_templates()) => {
+                UpdateStage::Settling
+            }
+            UpdateStage::Running if self.is_stalled => UpdateStage::Failed,
+            UpdateStage::Running if self.age(&update) >= PROGRESS_INTERVAL && self.is_busy => {
                 UpdateStage::Running
             }
             UpdateStage::Pending
@@ -273,7 +315,9 @@ impl Group<'_> {
                 || !offer.patches.contains(image)
                 || patch::newest(&offer.patches, image, None).is_some()
         };
+        let classes = update.class.as_ref().zip(self.class_after_failure());
         update.image.as_ref().is_some_and(is_outdated)
+            || classes.is_some_and(|(failed, next)| failed.digest != next.digest)
             || (update.templates && update.operator != offer.operator)
     }
 
@@ -285,13 +329,16 @@ impl Group<'_> {
     ) -> Option<AutomaticUpdate> {
         let operator = &self.request.offer.operator;
         let is_upgraded = update.operator != *operator;
-        if self.is_ready() || (is_upgraded && !self.request.auto_update) {
+        // Dropping a class's revision would apply the former one, which the class may have left too.
+        if let Some(failed) = update.class.take() {
+            update.class = self.class_after_failure().or(Some(failed));
+        } else if self.is_ready || (is_upgraded && !self.request.auto_update) {
             return None;
         }
-        update.templates |= is_upgraded;
+        update.templates |= is_upgraded && self.request.auto_update;
         update.operator.clone_from(operator);
         update.image = self.next_image(state);
-        start(self.now, &mut update);
+        start(self.time, &mut update);
         Some(update)
     }
 
@@ -311,12 +358,14 @@ impl Group<'_> {
             }
             UpdateStage::Done => (Reason::UpdateCompleted, "is complete".to_owned()),
             UpdateStage::Failed => {
-                let crash = progress::crash(self.now, update);
-                let why = crash.as_ref().or(self.status.phase_reason.as_ref());
+                let source = match update.class {
+                    Some(_) => "correct or revert the class",
+                    None => "correct the image in the operator's settings",
+                };
+                let why = self.crash.as_deref().or(self.phase_reason);
                 let state = format!(
-                    "has failed, so no other group starts it. Fix the cause, or correct the image in \
-                     the operator's settings. Cause: {}",
-                    why.map_or("it makes no progress", String::as_str)
+                    "has failed, so no other group starts it. Fix the cause, or {source}. Cause: {}",
+                    why.unwrap_or("it makes no progress")
                 );
                 (Reason::UpdateFailed, state)
             }

@@ -17,9 +17,9 @@ use crate::{
 };
 
 /// How long an update may make no progress although none of its pods reports an error.
-const STALL: SignedDuration = SignedDuration::from_mins(15);
+pub(crate) const STALL: SignedDuration = SignedDuration::from_mins(15);
 
-fn active<'a>(now: &GroupView<'a>) -> Option<&'a AutomaticUpdate> {
+pub(crate) fn active<'a>(now: &GroupView<'a>) -> Option<&'a AutomaticUpdate> {
     let state = now.observed.status.maintenance.as_ref()?;
     state.active_update()
 }
@@ -28,6 +28,7 @@ fn active<'a>(now: &GroupView<'a>) -> Option<&'a AutomaticUpdate> {
 pub(crate) fn renews_templates(now: &GroupView<'_>) -> bool {
     active(now).is_some_and(|update| {
         matches!(update.stage, UpdateStage::Running | UpdateStage::Failed)
+            && update.renews_templates()
             && update.operator == now.desired.maintenance.offer.operator
     })
 }

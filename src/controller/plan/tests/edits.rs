@@ -15,6 +15,7 @@ use crate::{
     controller::tests::{api::merge, fields},
 };
 
+mod class;
 mod cluster;
 mod controllers;
 mod differential;

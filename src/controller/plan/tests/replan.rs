@@ -48,6 +48,7 @@ pub(super) fn copy_decisions(from: &PipelineStatus, to: &mut PipelineStatus) {
     to.maintenance.clone_from(&from.maintenance);
     to.discovery.clone_from(&from.discovery);
     to.defaults.clone_from(&from.defaults);
+    to.class.clone_from(&from.class);
 }
 
 /// The planner for all tests. It stores the decisions of the status at once.

@@ -5,7 +5,7 @@ use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{
 };
 use kube::CustomResourceExt;
 
-use super::{Pipeline, ShardedPipeline, sharded};
+use super::{Pipeline, PipelineClass, ShardedPipeline, class, sharded};
 
 /// Fields with built-in Kubernetes types.
 ///
@@ -29,13 +29,13 @@ const FOREIGN: &[&str] = &[
 /// The custom resource definition of a Pipeline.
 #[must_use]
 pub fn definition() -> CustomResourceDefinition {
-    completed(Pipeline::crd())
+    completed(Pipeline::crd(), &["spec"])
 }
 
 /// The custom resource definition of a `ShardedPipeline`.
 #[must_use]
 pub fn sharded_definition() -> CustomResourceDefinition {
-    let mut definition = completed(ShardedPipeline::crd());
+    let mut definition = completed(ShardedPipeline::crd(), &["spec", "template"]);
     let rules = serde_json::from_value(serde_json::json!(sharded::rule::all()));
     let versions = definition.spec.versions.iter_mut();
     let mut schemas = versions.filter_map(|it| it.schema.as_mut()?.open_api_v3_schema.as_mut());
@@ -45,8 +45,79 @@ pub fn sharded_definition() -> CustomResourceDefinition {
     definition
 }
 
-/// Adds what the derive cannot express.
-fn completed(mut definition: CustomResourceDefinition) -> CustomResourceDefinition {
+/// The custom resource definition of a `PipelineClass`. Its defaults have the schema of a Pipeline's spec, so that the API server
+/// refuses a misspelt field.
+#[must_use]
+pub fn class_definition() -> CustomResourceDefinition {
+    let (mut definition, mut pipeline) = (PipelineClass::crd(), definition());
+    let spec = field(&mut pipeline, &["spec"]).map(std::mem::take);
+    if let Some((defaults, mut spec)) = field(&mut definition, &["spec", "defaults"]).zip(spec) {
+        let fields = spec.properties.get_or_insert_default();
+        fields.retain(|name, _| !class::OF_ONE_GROUP.contains(&name.as_str()));
+        // Admission must see how a group is exposed, to check its password, TLS and source ranges.
+        let networking = fields.get_mut("networking");
+        networking.and_then(|it| it.properties.as_mut()?.remove("external"));
+        make_partial(&mut spec);
+        silence_below(&mut spec);
+        spec.description = defaults.description.take();
+        *defaults = spec;
+    }
+    if let Some(schema) = field(&mut definition, &[]) {
+        allow_no_spec(schema);
+    }
+    definition
+}
+
+/// The schema of the field at `path`.
+fn field<'a>(
+    definition: &'a mut CustomResourceDefinition,
+    path: &[&str],
+) -> Option<&'a mut JSONSchemaProps> {
+    let schema = definition.spec.versions.first_mut()?.schema.as_mut()?;
+    let root = schema.open_api_v3_schema.as_mut()?;
+    let mut path = path.iter();
+    path.try_fold(root, |at, name| at.properties.as_mut()?.get_mut(*name))
+}
+
+/// Drops the rules between fields, because a group's spec may supply the others. Lists are taken whole, so their items keep theirs.
+fn make_partial(schema: &mut JSONSchemaProps) {
+    schema.default = None;
+    if let Some(fields) = &mut schema.properties {
+        schema.x_kubernetes_validations = None;
+        fields.values_mut().for_each(make_partial);
+    }
+}
+
+/// Moves the defaults below a spec into the descriptions. The API server would store them, and so override the group's class.
+///
+/// A class contributes nothing to lists or to the objects that are named here, so those keep their defaults.
+fn describe_defaults(schema: &mut JSONSchemaProps) {
+    for (name, inner) in schema.properties.iter_mut().flatten() {
+        if ["issuerRef", "secret", "shard"].contains(&name.as_str()) {
+            continue;
+        }
+        describe_defaults(inner);
+        match inner.default.take() {
+            Some(JSON(value)) if value.is_object() => {
+                inner.default = Some(JSON(serde_json::json!({})));
+            }
+            Some(JSON(value)) if !value.is_array() => {
+                let text = inner.description.get_or_insert_default();
+                if !text.contains("Defaults to") {
+                    *text = format!("{text} Defaults to `{value}`.");
+                }
+            }
+            other => inner.default = other,
+        }
+    }
+}
+
+/// Adds what the derive cannot express. `spec` is the path of a Pipeline's spec.
+fn completed(mut definition: CustomResourceDefinition, spec: &[&str]) -> CustomResourceDefinition {
+    if let Some(spec) = field(&mut definition, spec) {
+        describe_defaults(spec);
+        spec.default = Some(JSON(serde_json::json!({})));
+    }
     // This label declares to Service Binding implementations that `status.binding` names a Secret.
     let provisioned = "servicebinding.io/provisioned-service".to_owned();
     definition.metadata.labels = Some([(provisioned, "true".to_owned())].into());
@@ -116,10 +187,16 @@ pub fn sharded_crd_yaml() -> String {
     yaml(&sharded_definition())
 }
 
-/// Both CRDs as YAML, the output of `pipeline-operator crd`.
+/// The CRD of a `PipelineClass` as YAML.
+#[must_use]
+pub fn class_crd_yaml() -> String {
+    yaml(&class_definition())
+}
+
+/// All CRDs as YAML, the output of `pipeline-operator crd`.
 #[must_use]
 pub fn crds_yaml() -> String {
-    format!("{}---\n{}", crd_yaml(), sharded_crd_yaml())
+    [crd_yaml(), sharded_crd_yaml(), class_crd_yaml()].join("---\n")
 }
 
 fn yaml(definition: &CustomResourceDefinition) -> String {
@@ -167,7 +244,7 @@ mod tests {
 
     #[test]
     fn the_definition_fits_into_kubectls_annotation() {
-        for definition in [definition(), sharded_definition()] {
+        for definition in [definition(), sharded_definition(), class_definition()] {
             let size = serde_json::to_vec(&definition).unwrap().len();
             // Annotations may total 256 KiB.
             assert!(size < 180_000, "{size} bytes");

@@ -3,7 +3,8 @@
 //!
 //! The operator chooses them once, when it creates the group, and stores that [`Record`] with the group's data, so that a
 //! later operator's defaults do not change an existing group. The part that applies to the current spec is a [`Fragment`].
-//! The effective spec is the user's spec merged over that fragment. This module does no I/O.
+//! The effective spec is the user's spec merged over its [class](super::class), and then over that fragment.
+//! This module does no I/O.
 
 use k8s_openapi::{
     api::core::v1::{EmptyDirVolumeSource, ResourceRequirements},
@@ -15,7 +16,7 @@ use serde_json::{Map, Value, json};
 
 use super::{
     DataSpec, Durability, Pipeline, PipelineSpec, ShardedPipeline, directive, maintenance::growth,
-    names::DATA_VOLUME, quantity, rule::storage::AUTO_SIZE,
+    names::DATA_VOLUME, quantity, rule::storage::AUTO_SIZE, spec::written::Written,
 };
 
 const MIB: u64 = 1 << 20;
@@ -44,6 +45,9 @@ pub struct Record {
     persists_as_store: bool,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     internal_tls: bool,
+    /// The class that the group follows while its spec names none.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub class: String,
 }
 
 /// The PVCs that a group has, or that its StatefulSet requests.
@@ -80,6 +84,7 @@ impl Record {
             fencing: true,
             persists_as_store: is_cache,
             internal_tls: true,
+            class: String::new(),
         }
     }
 
@@ -237,6 +242,14 @@ pub struct Fragment {
 }
 
 impl Fragment {
+    /// Takes the fields of an object.
+    pub(super) fn of(object: Value) -> Self {
+        let Value::Object(fields) = object else {
+            return Self::default();
+        };
+        Self { fields }
+    }
+
     fn set(&mut self, path: &str, value: Value) {
         let nested = path
             .rsplit('.')
@@ -249,7 +262,7 @@ impl Fragment {
     /// # Errors
     /// If a default does not have the type of its field in the spec.
     pub fn under(&self, spec: &PipelineSpec) -> serde_json::Result<PipelineSpec> {
-        let mut merged = json!(spec);
+        let mut merged = spec.as_written();
         let defaults = json!(self);
         let size = "/pipeline/storage/size";
         if let Some((written, chosen)) = merged.pointer_mut(size).zip(defaults.pointer(size))
@@ -261,15 +274,19 @@ impl Fragment {
             fill(fields, &defaults);
         }
         // Parse from text, as for every other spec, so that no second deserialiser is compiled.
-        serde_json::from_slice(merged.to_string().as_bytes())
+        let mut effective: PipelineSpec = serde_json::from_slice(merged.to_string().as_bytes())?;
+        effective.written = Written::of(&merged);
+        Ok(effective)
     }
 }
 
 /// Adds the fields that `written` lacks, at any depth.
 fn fill(written: &mut Map<String, Value>, defaults: &Value) {
     for (key, default) in defaults.as_object().into_iter().flatten() {
-        if let Value::Object(inner) = written.entry(key).or_insert_with(|| default.clone()) {
-            fill(inner, default);
+        match written.entry(key).or_insert(Value::Null) {
+            Value::Object(inner) => fill(inner, default),
+            unset @ Value::Null => unset.clone_from(default),
+            Value::Bool(_) | Value::Number(_) | Value::String(_) | Value::Array(_) => {}
         }
     }
 }
@@ -284,25 +301,30 @@ impl Pipeline {
         }
     }
 
-    /// The Pipeline with the defaults that its status reports filled in.
+    /// The Pipeline with the class and the defaults that its status reports filled in.
     #[must_use]
     pub fn effective(&self) -> Self {
         let mut effective = self.clone();
-        if let Some(fragment) = self.status.as_ref().and_then(|it| it.defaults.as_ref()) {
-            effective.spec = self.spec.with_reported(fragment);
+        let Some(status) = &self.status else {
+            return effective;
+        };
+        if let Some(class) = &status.class {
+            let state = status.maintenance.as_deref();
+            effective.spec = class.under(&self.spec, &self.metadata, state);
+        }
+        if let Some(fragment) = &status.defaults {
+            effective.spec = effective.spec.with_reported(fragment);
         }
         effective
     }
 }
 
 impl ShardedPipeline {
-    /// The `ShardedPipeline` with the defaults that its status reports filled into the template.
+    /// The `ShardedPipeline` with the class and the defaults that its status reports filled into the template.
     #[must_use]
     pub fn effective(&self) -> Self {
         let mut effective = self.clone();
-        if let Some(fragment) = self.status.as_ref().and_then(|it| it.defaults.as_ref()) {
-            effective.spec.template = self.spec.template.with_reported(fragment);
-        }
+        effective.spec.template = self.as_pipeline().effective().spec;
         effective
     }
 }

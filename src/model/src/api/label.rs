@@ -61,6 +61,10 @@ pub const TEMPLATE: &str = "kubernetes.lol/template";
 pub const DEFAULT_IMAGE: &str = "kubernetes.lol/default-image";
 /// Annotation of the users Secret, the StatefulSet, its PVCs and a shard's Pipeline: the defaults that the group was created with.
 pub const DEFAULTS: &str = "kubernetes.lol/defaults";
+/// Annotation of the users Secret and a shard's Pipeline: what the group has from its class, once the group has run with it.
+pub const CLASS: &str = "kubernetes.lol/class";
+/// Annotation of a class, set by a user: `true` makes it the class of new groups that name none.
+pub const IS_DEFAULT_CLASS: &str = "kubernetes.lol/is-default-class";
 /// Annotation of a Pipeline, copied to its pods: when the user requested a restart. `kubectl rollout restart` uses the same key.
 pub const RESTARTED_AT: &str = "kubectl.kubernetes.io/restartedAt";
 /// Annotation of a Pipeline or sharded Pipeline from the chart: the paths of the Helm values that set its spec, separated by spaces.

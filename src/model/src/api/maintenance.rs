@@ -6,6 +6,8 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::class::revision::Revision;
+
 pub mod growth;
 pub mod patch;
 pub mod window;
@@ -97,6 +99,10 @@ pub struct AutomaticUpdate {
     /// Server patch release that the update brings.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub image: Option<String>,
+
+    /// Defaults of the group's class that the update brings.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub class: Option<Box<Revision>>,
 }
 
 impl AutomaticUpdate {
@@ -110,16 +116,26 @@ impl AutomaticUpdate {
             operator: operator.to_owned(),
             templates,
             image,
+            class: None,
         }
     }
 
-    /// The operator version and server image that the update installs. Success or failure of each target applies to all
+    /// Whether the operator's pod templates replace the pinned ones. A change of the class alone leaves them.
+    #[must_use]
+    pub fn renews_templates(&self) -> bool {
+        self.templates || self.class.is_none()
+    }
+
+    /// The operator version, server image and class that the update installs. Success or failure of each target applies to all
     /// groups that receive it.
     #[must_use]
     pub fn targets(&self) -> Vec<String> {
         let operator = format!("operator {}", self.operator);
         let operator = self.templates.then_some(operator);
-        operator.into_iter().chain(self.image.clone()).collect()
+        let class = self.class.iter();
+        let class = class.map(|it| format!("PipelineClass {} (revision {})", it.name, it.digest));
+        let own = operator.into_iter().chain(self.image.clone());
+        own.chain(class).collect()
     }
 
     /// The targets, for messages. An update without targets rolls back a failed patch release.

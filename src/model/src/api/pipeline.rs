@@ -21,7 +21,7 @@ use crate::api::{
     maintenance::MaintenanceSpec,
     names::Names,
     rule,
-    spec::{external, follow, is_default, null_is_empty},
+    spec::{backup, external, follow, is_default, null_is_empty, written::Written},
 };
 
 /// The desired state of a Pipeline. `{}` runs three data pods with volumes and a password, and three Dukes.
@@ -88,6 +88,7 @@ use crate::api::{
     validation = follow::bootstrap_stays(),
     validation = follow::standby_stays(),
     validation = rule::password_or_none(),
+    validation = backup::store_or_class(),
     validation = external::auth_rule("spec"),
     validation = external::tls_rule("spec"),
     validation = external::ranges_rule("spec"),
@@ -99,6 +100,12 @@ use crate::api::{
 )]
 #[serde(rename_all = "camelCase")]
 pub struct PipelineSpec {
+    /// The `PipelineClass` that supplies the fields that this spec omits. `""` names none. Defaults to the class that the group was
+    /// created with.
+    #[schemars(length(max = 253))]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub class_name: Option<String>,
+
     /// Which writes survive the loss of the master.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub durability: Option<Durability>,
@@ -228,6 +235,10 @@ pub struct PipelineSpec {
     /// How Sentinel and cluster clients find the data pods.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub discovery: Option<DiscoverySpec>,
+
+    /// The JSON from which this spec was decoded.
+    #[serde(skip)]
+    pub written: Written,
 
     /// The fields of a newer CRD.
     #[serde(flatten)]

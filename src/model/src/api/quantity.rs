@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
+use k8s_openapi::{
+    api::core::v1::PersistentVolumeClaimSpec, apimachinery::pkg::api::resource::Quantity,
+};
 
 /// A size below this many bytes is assumed to have the wrong unit.
 pub(crate) const PLAUSIBLE: u64 = 1 << 20;
@@ -18,6 +20,12 @@ pub fn bytes(quantity: &Quantity) -> Option<u64> {
 #[must_use]
 pub fn memory(resources: Option<&BTreeMap<String, Quantity>>) -> Option<u64> {
     bytes(resources?.get("memory")?)
+}
+
+/// The size that a claim requests.
+#[must_use]
+pub fn requested_size(claim: &PersistentVolumeClaimSpec) -> Option<&Quantity> {
+    claim.resources.as_ref()?.requests.as_ref()?.get("storage")
 }
 
 /// Parses a quantity into thousandths. Returns `None` if it is invalid or overflows.

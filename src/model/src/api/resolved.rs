@@ -41,6 +41,8 @@ pub struct Resolved {
     pub restarted_at: Option<String>,
     /// The record of the defaults that the group was created with, unless it is empty.
     pub defaults: Option<String>,
+    /// The record of what the group has from its class.
+    pub class: Option<String>,
     /// The names of its objects.
     pub names: Names,
     /// Where the passwords of ordinary clients come from.

@@ -152,9 +152,10 @@ pub(crate) const ONLY_ONE_POD: &str = "several data pods need Dukes to elect the
 /// Requires a quorum between 1 and the number of Dukes.
 #[must_use]
 pub fn quorum() -> Rule {
-    Rule::new("!has(self.quorum) || (self.quorum >= 1 && self.quorum <= self.replicas)").message(
-        "spec.duke.quorum: must be between 1 and spec.duke.replicas; omit it to use a majority",
-    )
+    Rule::new("!has(self.quorum) || (self.quorum >= 1 && self.quorum <= self.?replicas.orValue(3))")
+        .message(
+            "spec.duke.quorum: must be between 1 and spec.duke.replicas; omit it to use a majority",
+        )
 }
 
 /// Limits the termination grace period.

@@ -24,6 +24,7 @@ pub mod storage;
 pub mod store;
 pub mod tls;
 pub mod user;
+pub mod written;
 
 /// Which writes survive the loss of the master. With `Async`, a partitioned master keeps accepting
 /// writes, which a failover discards. `Bounded` fences it, typically within a second. `Acked` also

@@ -20,7 +20,8 @@ pub use self::{
     workload::{MemoryStatus, SyncProgress},
 };
 use super::{
-    Durability, defaults::Fragment, discovery::DiscoveryStatus, maintenance::MaintenanceStatus,
+    Durability, class::GroupClass, defaults::Fragment, discovery::DiscoveryStatus,
+    maintenance::MaintenanceStatus,
 };
 
 mod backup;
@@ -227,6 +228,10 @@ pub struct PipelineStatus {
     #[schemars(extend("x-kubernetes-preserve-unknown-fields" = true))]
     pub defaults: Option<Fragment>,
 
+    /// What the group has from its `PipelineClass`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub class: Option<Box<GroupClass>>,
+
     /// No longer written: use `seedGeneration`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub generation: Option<i64>,
@@ -262,6 +267,7 @@ impl PipelineStatus {
         self.maintenance == other.maintenance
             && self.discovery == other.discovery
             && self.defaults == other.defaults
+            && self.class == other.class
     }
 
     /// Records the newest master change, and drops the oldest when the list is full.

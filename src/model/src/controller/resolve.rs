@@ -53,6 +53,7 @@ pub struct Unresolvable {
 pub fn resolve(pipeline: &Pipeline, defaults: &Defaults) -> Result<Resolved, Unresolvable> {
     let mut problems = Problems::default();
     let PipelineSpec {
+        class_name: _,
         durability,
         auth,
         no_password,
@@ -80,6 +81,7 @@ pub fn resolve(pipeline: &Pipeline, defaults: &Defaults) -> Result<Resolved, Unr
         bindings,
         maintenance,
         discovery: _,
+        written: _,
         unknown: _,
     } = &pipeline.spec;
     let common = common_placement(&pipeline.spec);
@@ -111,6 +113,7 @@ pub fn resolve(pipeline: &Pipeline, defaults: &Defaults) -> Result<Resolved, Unr
         template_hashes: template_hashes::of(&pipeline.spec, restarted_at.as_deref()),
         restarted_at,
         defaults: pipeline.annotations().get(label::DEFAULTS).cloned(),
+        class: pipeline.annotations().get(label::CLASS).cloned(),
         auth: resolve_auth(auth.as_ref(), &mut problems),
         allows_config_get: auth.as_ref().is_some_and(|auth| auth.allow_config_get),
         default_user_rules: user::default_rules(default_user_permissions, &mut problems),

@@ -17,10 +17,10 @@ use kube::core::{
     DeserializeGuard, DynamicObject, ObjectMeta, PartialObjectMeta, Status,
     error_boundary::InvalidObject,
 };
-use serde::de::Error as _;
-use serde_json::{Error, Value};
+use serde::{Deserialize, de::Error as _};
+use serde_json::{Error, Value, json};
 
-use crate::api::{Pipeline, PipelineSpec, ShardedPipeline};
+use crate::api::{Pipeline, PipelineClass, PipelineSpec, ShardedPipeline, spec::written::Written};
 
 /// A type that has a decoder in this crate.
 pub trait Decode: Sized {
@@ -80,17 +80,30 @@ decoders!(
 decoders!(
     Affinity,
     ObjectMeta,
+    PipelineClass,
     PipelineSpec,
     PodSpec,
     PodTemplateSpec,
     Vec<Toleration>
 );
 
+/// The spec of an object, without its types.
+#[derive(Deserialize)]
+struct Untyped {
+    spec: Value,
+}
+
+fn untyped_spec(json: &[u8]) -> Result<Value, Error> {
+    serde_json::from_slice(json).map(|it: Untyped| it.spec)
+}
+
 impl Decode for Pipeline {
     const IS_CUSTOM: bool = true;
 
     fn decode(json: &[u8]) -> Result<Self, Error> {
-        serde_json::from_slice(json).map_err(without_position)
+        let mut pipeline: Self = serde_json::from_slice(json).map_err(without_position)?;
+        pipeline.spec.written = Written::of(&untyped_spec(json)?);
+        Ok(pipeline)
     }
 }
 
@@ -98,7 +111,11 @@ impl Decode for ShardedPipeline {
     const IS_CUSTOM: bool = true;
 
     fn decode(json: &[u8]) -> Result<Self, Error> {
-        serde_json::from_slice(json).map_err(without_position)
+        let mut parent: Self = serde_json::from_slice(json).map_err(without_position)?;
+        let spec = untyped_spec(json)?;
+        let unset = json!({});
+        parent.spec.template.written = Written::of(spec.get("template").unwrap_or(&unset));
+        Ok(parent)
     }
 }
 
@@ -131,8 +148,6 @@ impl<K: Decode> Decode for DeserializeGuard<K> {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
-
     use super::*;
 
     #[test]

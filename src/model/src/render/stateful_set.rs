@@ -10,11 +10,10 @@ use k8s_openapi::{
             StatefulSetUpdateStrategy,
         },
         core::v1::{
-            Container, EnvVar, PersistentVolumeClaim, PersistentVolumeClaimSpec, PodTemplateSpec,
-            Volume, VolumeMount,
+            Container, EnvVar, PersistentVolumeClaim, PodTemplateSpec, Volume, VolumeMount,
         },
     },
-    apimachinery::pkg::{api::resource::Quantity, apis::meta::v1::ObjectMeta},
+    apimachinery::pkg::apis::meta::v1::ObjectMeta,
 };
 
 use super::{
@@ -85,12 +84,6 @@ pub fn retention(keep: bool) -> StatefulSetPersistentVolumeClaimRetentionPolicy 
         when_deleted: Some(deleted.to_owned()),
         when_scaled: Some("Retain".to_owned()),
     }
-}
-
-/// The size that a claim requests.
-#[must_use]
-pub fn requested_size(claim: &PersistentVolumeClaimSpec) -> Option<&Quantity> {
-    claim.resources.as_ref()?.requests.as_ref()?.get("storage")
 }
 
 /// The volume claim template. It is immutable, so the operator adds only the record of the defaults, which never changes.

@@ -261,12 +261,14 @@ pub fn secret_again(resolved: &Resolved, lost: &Secret) -> Secret {
 }
 
 fn with_data(resolved: &Resolved, data: BTreeMap<String, ByteString>) -> Secret {
+    let mut metadata = metadata(resolved, Component::Data, resolved.names.users_secret());
+    if let Some(class) = &resolved.class {
+        let annotations = metadata.annotations.get_or_insert_default();
+        annotations.insert(crate::api::label::CLASS.to_owned(), class.clone());
+    }
     Secret {
         data: Some(data),
-        metadata: super::with_defaults(
-            metadata(resolved, Component::Data, resolved.names.users_secret()),
-            resolved,
-        ),
+        metadata: super::with_defaults(metadata, resolved),
         type_: Some("Opaque".to_owned()),
         ..Secret::default()
     }

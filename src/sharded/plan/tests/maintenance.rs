@@ -4,8 +4,11 @@ use serde_json::json;
 
 use super::model::{World, spec};
 use crate::{
-    api::{ConditionType, image, label},
-    controller::resolve::{Defaults, maintenance::patchable_image, resolve},
+    api::{ConditionType, class::Revision, image, label},
+    controller::{
+        plan::input::maintenance::{ClassOffer, Turn},
+        resolve::{Defaults, maintenance::patchable_image, resolve},
+    },
 };
 
 #[test]
@@ -56,6 +59,72 @@ fn the_parent_reports_the_most_urgent_shard() {
     assert_eq!(world.phase(), "Ready");
     world.observed.now += jiff::SignedDuration::from_mins(1);
     assert_eq!(world.plan().status, status);
+}
+
+#[test]
+fn a_cluster_takes_a_changed_class_as_one_group_and_can_give_a_failed_one_back() {
+    let revision = Revision {
+        name: "gold".to_owned(),
+        digest: "2".to_owned(),
+        ..Revision::default()
+    };
+    let offer = ClassOffer {
+        revision,
+        window: None,
+        sizing: None,
+        memory_bound: None,
+        obstacle: None,
+    };
+    let maintained = |world: &World| {
+        ConditionType::Maintained
+            .find(&world.status().conditions)
+            .unwrap()
+            .reason
+            .clone()
+    };
+    for is_broken in [false, true] {
+        let mut world = World::ready(2);
+        let request = &mut world.observed.maintenance;
+        (request.class.status, request.class.offer) =
+            (Some(Box::default()), Some(Box::new(offer.clone())));
+        for (turn, reason) in [
+            (Turn::Wait, "UpdatePending"),
+            (Turn::Wait, "UpdatePending"),
+            (Turn::Granted, "Updating"),
+        ] {
+            world.observed.maintenance.turn = turn;
+            world.reconcile(usize::MAX);
+            assert_eq!(maintained(&world), reason);
+        }
+        if is_broken {
+            world.observed.parent.spec.template.pipeline.image = Some("valkey:typo".to_owned());
+            world.reconcile(usize::MAX);
+            world.observed.now += jiff::SignedDuration::from_mins(15);
+        }
+        world.reconcile(usize::MAX);
+        if is_broken {
+            assert_eq!(maintained(&world), "UpdateFailed");
+            assert_eq!(world.status().image.as_deref(), Some(image::SHARDED));
+            let class = &mut world.observed.maintenance.class;
+            (class.offer, class.rollback) = (None, Some(Box::default()));
+        }
+        world.reconcile(usize::MAX);
+        let status = world.status();
+        let active = status
+            .class
+            .as_ref()
+            .unwrap()
+            .active(status.maintenance.as_deref());
+        assert_eq!(active.unwrap().digest, if is_broken { "" } else { "2" });
+        assert_eq!(
+            maintained(&world),
+            if is_broken {
+                "Updating"
+            } else {
+                "UpdateCompleted"
+            }
+        );
+    }
 }
 
 #[test]

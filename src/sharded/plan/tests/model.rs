@@ -11,6 +11,7 @@ use crate::{
         Pipeline, ShardSpec, ShardedPipeline, Slots, label,
         sharded::{MigrationStep, SLOT_OWNER, ShardedPipelineStatus},
     },
+    controller::plan::input::maintenance::Request,
     kubernetes::decode::Decode as _,
     sharded::{
         observation::{
@@ -81,6 +82,7 @@ impl World {
             now: Timestamp::UNIX_EPOCH,
             parent: ShardedPipeline::decode_value(&parent).unwrap(),
             defaults: None,
+            maintenance: Request::default(),
             invalid: None,
             warnings: Vec::new(),
             failure: None,

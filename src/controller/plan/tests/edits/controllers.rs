@@ -18,7 +18,7 @@ use crate::{
         observe::{ClaimFacts, MainContainer, Phase, PodFacts, VolumeFacts},
         plan::tests::scene::{data_pod, duke_pod},
     },
-    render::{hash, stateful_set::requested_size},
+    render::hash,
 };
 
 pub(super) struct ReplicaSet {
@@ -41,7 +41,7 @@ fn claim_spec(set: &StatefulSet) -> Option<&PersistentVolumeClaimSpec> {
 
 /// The size of a StatefulSet's PVCs, if it has any.
 pub(super) fn claim_size(set: &StatefulSet) -> Option<u64> {
-    quantity::bytes(requested_size(claim_spec(set)?)?)
+    quantity::bytes(quantity::requested_size(claim_spec(set)?)?)
 }
 
 impl Cluster {

@@ -14,8 +14,8 @@ use crate::{
     kubernetes::cache::Cache,
 };
 
-const PATCH: &str = "docker.io/library/redis:7.2.98";
-const BROKEN: &str = "docker.io/library/redis:7.2.99@sha256:typo";
+pub(super) const PATCH: &str = "docker.io/library/redis:7.2.98";
+pub(super) const BROKEN: &str = "docker.io/library/redis:7.2.99@sha256:typo";
 
 /// A healthy group with data and `autoUpdate`.
 fn group(patch: &Value) -> World {
@@ -83,7 +83,7 @@ pub(super) fn pods(world: &World) -> BTreeSet<String> {
     all.map(|it| it.facts.uid.clone()).collect()
 }
 
-fn servers_with(world: &World, image: &str) -> usize {
+pub(super) fn servers_with(world: &World, image: &str) -> usize {
     let servers = world.cluster.pods.iter().filter(|it| !it.is_duke);
     servers
         .filter(|it| it.spec.containers[1].image.as_deref() == Some(image))

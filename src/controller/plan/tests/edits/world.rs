@@ -30,7 +30,7 @@ use crate::{
             Halt, Kept, Plan, Render, RenderInput, RenderSlices,
             config::config_file,
             halt,
-            input::{mode::workloads, view::GroupView},
+            input::{maintenance::ClassRequest, mode::workloads, view::GroupView},
             master::roles::Endpoints,
             step::{Action, ApiRequest, ServerCommand},
             tests::{
@@ -48,6 +48,7 @@ use crate::{
         decode::Decode as _,
         kind::Object,
         resources::Resources,
+        store::classes::Classes,
     },
     render::{
         deployment::{deployment, replace_at_once},
@@ -61,6 +62,7 @@ use crate::{
 pub(super) struct Desired {
     pipeline: Pipeline,
     resolved: Resolved,
+    class: ClassRequest,
     set: StatefulSet,
     dukes: Deployment,
     /// The state of the data pods' PDB when it was last rendered.
@@ -73,6 +75,7 @@ impl Desired {
             set: stateful_set(&resolved),
             dukes: deployment(&resolved),
             is_budget_open: Cell::new(false),
+            class: ClassRequest::default(),
             pipeline,
             resolved,
         }
@@ -122,6 +125,7 @@ pub(super) struct World {
     pub(super) had_replicas: bool,
     pub(super) fleet: Fleet,
     pub(super) defaults: Defaults,
+    pub(super) classes: Classes,
     pub(super) scene: Scene,
     desired: Result<Desired, String>,
     replica_sets: Vec<ReplicaSet>,
@@ -140,6 +144,7 @@ impl World {
             had_replicas: false,
             fleet: Fleet::default(),
             defaults: Defaults::default(),
+            classes: Classes::default(),
             scene,
             desired: Err(String::new()),
             replica_sets: Vec::new(),
@@ -254,11 +259,15 @@ impl World {
         self.resolve_again();
     }
 
-    fn resolve_again(&mut self) {
+    pub(super) fn resolve_again(&mut self) {
         if let Ok(desired) = &self.desired {
-            let pipeline = self.with_decisions(desired.pipeline.clone());
+            let mut pipeline = self.with_decisions(desired.pipeline.clone());
+            let class = super::class::complete(self, &mut pipeline);
             let resolved = resolve(&pipeline, &self.defaults).unwrap();
-            self.desired = Ok(Desired::of(pipeline, resolved));
+            self.desired = Ok(Desired {
+                class,
+                ..Desired::of(pipeline, resolved)
+            });
         }
     }
 
@@ -363,6 +372,7 @@ impl World {
                     None,
                 );
                 desired.backup = None;
+                desired.maintenance.class.clone_from(&renderer.class);
                 desired.discovery.external.clear();
                 desired.master.follow = follow::Request::default();
                 self.fleet.complete(&mut desired.maintenance, &stored);

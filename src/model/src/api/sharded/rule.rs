@@ -5,7 +5,7 @@ use kube::core::{Message, Rule};
 use super::NAME_MAX;
 use crate::api::{
     rule,
-    spec::{external, follow},
+    spec::{backup, external, follow},
 };
 
 const TEMPLATE: &str = "self.spec.template";
@@ -38,6 +38,7 @@ pub(in crate::api) fn all() -> Vec<Rule> {
     ];
     let inherited = [
         rule::password_or_none(),
+        backup::store_or_class(),
         rule::storage::volumes_stay(),
         rule::storage::default_claim_is_fixed(),
         rule::storage::volumes_do_not_shrink(),

@@ -85,6 +85,8 @@ impl ShardedPipeline {
                 image: it.image,
                 conditions: it.conditions,
                 defaults: it.defaults,
+                class: it.class,
+                maintenance: it.maintenance,
                 ..PipelineStatus::default()
             }),
         }

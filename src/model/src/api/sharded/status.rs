@@ -11,7 +11,9 @@ use serde_json::{Map, Value};
 use super::standby::ShardedStandby;
 use crate::api::{
     BindingReference, ExternalEndpoint, Slots,
+    class::GroupClass,
     defaults::Fragment,
+    maintenance::MaintenanceStatus,
     shard_backup::{ShardedBackup, ShardedRestore},
 };
 
@@ -107,6 +109,14 @@ pub struct ShardedPipelineStatus {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(extend("x-kubernetes-preserve-unknown-fields" = true))]
     pub defaults: Option<Fragment>,
+
+    /// What the group has from its `PipelineClass`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub class: Option<Box<GroupClass>>,
+
+    /// The update to a changed class. Each shard records its other automatic updates itself.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub maintenance: Option<Box<MaintenanceStatus>>,
 
     /// Standard Kubernetes conditions.
     #[serde(default)]

@@ -1,16 +1,28 @@
 //! Scheduled backups and the continuous archive.
 
 use k8s_openapi::api::core::v1::ResourceRequirements;
+use kube::core::Rule;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{is_default, null_is_empty, pod::PodTemplate, store::StoreSpec};
 
+/// The default retention, in days.
+pub(crate) const KEEP_DAYS: i32 = 7;
+
+/// Admission cannot see the default class, so a spec that relies on its store has to name it.
+pub(crate) fn store_or_class() -> Rule {
+    Rule::new("!has(self.spec.backup) || has(self.spec.backup.store) || has(self.spec.className)")
+        .field_path(".spec.backup.store")
+        .message("is required, unless className names a PipelineClass that has a store")
+}
+
 /// Backup settings.
 #[derive(Clone, Debug, Default, Deserialize, JsonSchema, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct BackupSpec {
-    /// Where backups are kept. Each Pipeline needs its own prefix.
+    /// Where backups are kept. Each Pipeline needs its own prefix. Required, unless the class has a store.
+    #[serde(default, skip_serializing_if = "is_default")]
     pub store: StoreSpec,
 
     /// Schedule in cron format. Defaults to `0 3 * * *`.

@@ -6,6 +6,7 @@ use super::{Problems, mover};
 use crate::api::{
     BackupSpec,
     resolved::{Backup, Resolved},
+    spec::backup::KEEP_DAYS,
 };
 
 mod schedule;
@@ -52,7 +53,12 @@ pub(super) fn resolve(
         time_zone,
         age_max: interval.and_then(|it| it.checked_add(daylight_saving + TIME_TO_COMPLETE)),
         suspend: *suspend,
-        keep_days: problems.count("spec.backup.keepDays", keep_days.unwrap_or(7), 1, 36_500),
+        keep_days: problems.count(
+            "spec.backup.keepDays",
+            keep_days.unwrap_or(KEEP_DAYS),
+            1,
+            36_500,
+        ),
         interval_seconds: continuous.map(|it| {
             let field = "spec.backup.continuous.intervalSeconds";
             problems.count(field, it.interval_seconds.unwrap_or(1), 1, 60)

@@ -100,11 +100,15 @@ fn backup_link(pipeline: &Pipeline, resolved: &Resolved, has_restore: bool) -> O
     let (backup, status) = (pipeline.spec.backup.as_ref()?, pipeline.status.as_ref());
     let progress = status.and_then(|it| it.restore.as_ref());
     let has_resumed = progress.is_some_and(|it| it.source.as_deref() == Some(RETAINED));
+    // A class gives a group that is restored under its former name the prefix that it is restored from.
+    let mut sources = pipeline.spec.bootstrap.iter();
+    let continues = backup.restore_when_empty
+        || sources.any(|it| location(&it.store) == location(&backup.store));
     Some(BackupLink {
         store: location(&backup.store),
         namespace: resolved.namespace.clone(),
         restores_when_empty: backup.restore_when_empty,
-        inherits: has_resumed || (backup.restore_when_empty && has_restore),
+        inherits: has_resumed || (continues && has_restore),
         kept_data: progress.and_then(|it| it.history.clone()),
         awaits_kept_data: backup.restore_when_empty && has_skipped_restore(pipeline),
     })

@@ -3,13 +3,10 @@
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 
 use super::Problems;
-use crate::{
-    api::{
-        maintenance::growth,
-        quantity,
-        resolved::{Resolved, Storage},
-    },
-    render::stateful_set::requested_size,
+use crate::api::{
+    maintenance::growth,
+    quantity,
+    resolved::{Resolved, Storage},
 };
 
 pub(super) fn check(resolved: &Resolved, problems: &mut Problems) {
@@ -20,7 +17,7 @@ pub(super) fn check(resolved: &Resolved, problems: &mut Problems) {
     let limits = resolved.data.container.resources.limits.as_ref();
     let limit = limits.and_then(|it| it.get("memory"));
     let volume = match &resolved.data.storage {
-        Storage::Claim(claim) => requested_size(&claim.spec),
+        Storage::Claim(claim) => quantity::requested_size(&claim.spec),
         Storage::EmptyDir(_) => None,
     };
     for (name, bound, start, field) in [

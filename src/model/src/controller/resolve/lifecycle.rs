@@ -9,12 +9,12 @@ use kube::ResourceExt as _;
 use super::{Problems, template_hashes};
 use crate::{
     api::{
-        Lifecycle, PipelineSpec, label,
+        Lifecycle, PipelineSpec, label, quantity,
         resolved::{Resolved, Storage},
         rule,
     },
     kubernetes::decode::Decode,
-    render::stateful_set::{requested_size, stateful_set},
+    render::stateful_set::stateful_set,
 };
 
 pub(super) fn resolve(spec: &PipelineSpec, resolved: &mut Resolved, problems: &mut Problems) {
@@ -28,7 +28,9 @@ pub(super) fn resolve(spec: &PipelineSpec, resolved: &mut Resolved, problems: &m
         automatic_failover: spec.automatic_failover.unwrap_or(true),
         resize_policy: spec.pipeline.resize_policy.unwrap_or_default(),
         master_update: spec.pipeline.master_update_strategy.unwrap_or_default(),
-        volume_size: claim.and_then(requested_size).map(|size| size.0.clone()),
+        volume_size: claim
+            .and_then(quantity::requested_size)
+            .map(|size| size.0.clone()),
         volume_class: claim.and_then(|claim| claim.storage_class_name.clone()),
     };
     if resolved.lifecycle.hibernated && claim.is_none() {
@@ -84,7 +86,7 @@ fn with_live_size(
     let storage = former.pipeline.storage.as_mut()?;
     match &mut storage.persistent_volume_claim {
         Some(template) => template.spec.resources.clone_from(&claim.resources),
-        None => storage.size = Some(requested_size(claim)?.0.clone()),
+        None => storage.size = Some(quantity::requested_size(claim)?.0.clone()),
     }
     let mut pinned = resolved.clone();
     pinned.template_hashes.data =

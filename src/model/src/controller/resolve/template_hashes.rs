@@ -18,6 +18,7 @@ use crate::{
 /// The hashes of a spec and of its restart request, if there is one.
 pub(super) fn of(spec: &PipelineSpec, restarted_at: Option<&str>) -> TemplateHashes {
     let PipelineSpec {
+        class_name: _,
         durability,
         auth: _,
         no_password: _,
@@ -45,6 +46,7 @@ pub(super) fn of(spec: &PipelineSpec, restarted_at: Option<&str>) -> TemplateHas
         bindings: _,
         maintenance: _,
         discovery: _,
+        written: _,
         unknown: _,
     } = spec;
     let placement = (hard_anti_affinity, node_affinity, tolerations);
