@@ -33,6 +33,7 @@ use crate::{
 
 pub(crate) mod backup_job;
 pub(crate) mod capacity;
+pub(crate) mod class;
 pub(crate) mod coverage;
 pub(crate) mod edit;
 pub(crate) mod group;

@@ -12,6 +12,7 @@ use kube::{
 };
 use serde_json::{Value, json};
 
+use super::Cluster;
 use crate::{
     kubernetes::{decode::Decode, request::Api},
     plugin::output::{error::describe, progress::note},
@@ -28,6 +29,30 @@ pub(crate) fn post_parameters() -> PostParams {
         dry_run: false,
         field_manager: Some(MANAGER.to_owned()),
     }
+}
+
+/// Creates an object from JSON, or replaces the one whose `resourceVersion` it has.
+///
+/// A typed spec would also write fields that the user has left to a class, such as `replicas: 3`.
+pub(crate) async fn put<K: Clone + Decode + Resource<DynamicType = ()> + 'static>(
+    cluster: &Cluster,
+    object: &Value,
+) -> anyhow::Result<()> {
+    let kind = kube::core::Request::new(K::url_path(&(), Some(cluster.namespace.as_str())));
+    let (metadata, body) = (&object["metadata"], object.to_string().into_bytes());
+    let mut request = match metadata["resourceVersion"]
+        .as_str()
+        .and_then(|_| metadata["name"].as_str())
+    {
+        Some(name) => kind.replace(name, &post_parameters(), body)?,
+        None => kind.create(&post_parameters(), body)?,
+    };
+    let strict = format!("{}&fieldValidation=Strict", request.uri());
+    *request.uri_mut() = strict.parse()?;
+    let reply = cluster.client.request_text(request).await?;
+    let written = Box::new(K::decode(reply.as_bytes())?);
+    release(&cluster.api::<K>(), &*written).await;
+    Ok(())
 }
 
 /// Applies a merge patch, and returns the object as that left it.

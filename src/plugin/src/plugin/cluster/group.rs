@@ -13,7 +13,7 @@ use kube::{
 use serde_json::{Value, json};
 
 use super::{Cluster, edit};
-use crate::api::{Pipeline, ShardedPipeline, label, shard::SHARDS_MAX};
+use crate::api::{Pipeline, PipelineSpec, ShardedPipeline, label, shard::SHARDS_MAX};
 
 #[derive(Clone, Debug)]
 pub(crate) enum Group {
@@ -140,6 +140,22 @@ impl Group {
         match self {
             Self::Pipeline(it) => it.effective(),
             Self::Sharded(it) => it.effective().as_pipeline(),
+        }
+    }
+
+    /// The spec or template that it holds, as a Pipeline.
+    pub(crate) fn as_pipeline(&self) -> Pipeline {
+        match self {
+            Self::Pipeline(it) => (**it).clone(),
+            Self::Sharded(it) => it.as_pipeline(),
+        }
+    }
+
+    /// The spec of its servers.
+    pub(crate) fn spec_mut(&mut self) -> &mut PipelineSpec {
+        match self {
+            Self::Pipeline(it) => &mut it.spec,
+            Self::Sharded(it) => &mut it.spec.template,
         }
     }
 

@@ -4,6 +4,7 @@ use anyhow::{Context as _, bail};
 use jiff::Zoned;
 use kube::ResourceExt as _;
 
+use self::restore::class::Inheritance;
 use super::arguments::backup::{BackupCommand, RestoreArguments};
 use crate::plugin::{
     cluster::{
@@ -78,7 +79,7 @@ pub(super) async fn run(
     }
 }
 
-/// A manifest's status is ignored, so its backups are always read from the store.
+/// A manifest's status only supplies its class, so its backups are always read from the store.
 async fn show(
     cluster: &Cluster,
     manifest: Option<Group>,
@@ -89,7 +90,10 @@ async fn show(
 ) -> anyhow::Result<()> {
     let is_from_file = manifest.is_some();
     let group = match manifest {
-        Some(group) => group,
+        Some(mut group) => {
+            Box::pin(Inheritance::read(Some(cluster), &mut group)).await?;
+            group
+        }
         None => Box::pin(Group::resolve(cluster, name)).await?,
     };
     match group {
@@ -113,7 +117,7 @@ async fn restore(
     manifest: Option<Group>,
     arguments: &RestoreArguments,
 ) -> anyhow::Result<()> {
-    let (cluster, source, shards) = if let Some(source) = manifest {
+    let (cluster, mut source, shards) = if let Some(source) = manifest {
         (cluster, source, Vec::new())
     } else {
         // A mistake in the arguments is reported before the source is read.
@@ -128,12 +132,23 @@ async fn restore(
             );
         }
         let shards = source.pipelines(&cluster).await?;
-        (Ok(cluster), source, shards)
+        let stored = Box::pin(source.reread(&cluster)).await?;
+        let stored = stored
+            .with_context(|| format!("{source} was deleted; pass its manifest with --file"))?;
+        (Ok(cluster), stored, shards)
     };
+    let inheritance = &Box::pin(Inheritance::read(cluster.as_ref().ok(), &mut source)).await?;
     match &source {
-        Group::Pipeline(it) => Box::pin(restore::run(cluster, it, arguments)).await,
+        Group::Pipeline(it) => Box::pin(restore::run(cluster, it, inheritance, arguments)).await,
         Group::Sharded(it) => {
-            Box::pin(restore::sharded::run(cluster, it, &shards, arguments)).await
+            Box::pin(restore::sharded::run(
+                cluster,
+                it,
+                &shards,
+                inheritance,
+                arguments,
+            ))
+            .await
         }
     }
 }

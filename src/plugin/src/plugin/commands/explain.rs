@@ -11,6 +11,7 @@ use k8s_openapi::{
 };
 use serde::Serialize;
 
+use self::class::Class;
 use super::screen::{Candidate, DUKE, Overview, PodLine, sharded};
 use crate::{
     api::{Phase, Pipeline, ShardedPipeline},
@@ -26,6 +27,8 @@ use crate::{
         output::{Format, say, table::age, written},
     },
 };
+
+mod class;
 
 /// How many of the operator's last steps are shown.
 const STEPS_MAX: usize = 10;
@@ -190,6 +193,12 @@ pub(super) async fn run(
         }
         Group::Sharded(parent) => Box::pin(of_shards(cluster, parent, now)).await?,
     };
+    // The effective spec does not show which fields the user wrote.
+    let stored = Box::pin(group.reread(cluster)).await?;
+    if let Some(class) = stored.as_ref().and_then(Class::of) {
+        parts.push(class.text());
+        all["class"] = json!(class);
+    }
     let coverage = Coverage::read(cluster).await;
     parts.push(coverage.text());
     all["lostNode"] = json!(coverage);

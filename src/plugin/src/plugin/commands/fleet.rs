@@ -1,4 +1,6 @@
 //! `kubectl pipeline fleet`: one row for each group or shard, with its version and the state of its maintenance.
+//!
+//! A `ShardedPipeline` with a class has a row too, because it takes the updates of that class itself.
 
 use anyhow::Context as _;
 use jiff::Timestamp;
@@ -10,6 +12,7 @@ use crate::{
     api::{
         ConditionType, Pipeline,
         Reason::{self, UpdateAvailable},
+        ShardedPipeline,
         maintenance::{UpdateStage, window::Window},
     },
     kubernetes::request::Api,
@@ -20,14 +23,23 @@ use crate::{
 };
 
 pub(super) async fn run(cluster: &Cluster, arguments: &FleetArguments) -> anyhow::Result<()> {
-    let api = if arguments.all_namespaces {
-        Api::all(cluster.client.clone())
+    let (api, parents): (_, Api<ShardedPipeline>) = if arguments.all_namespaces {
+        (
+            Api::all(cluster.client.clone()),
+            Api::all(cluster.client.clone()),
+        )
     } else {
-        cluster.pipelines.clone()
+        (cluster.pipelines.clone(), cluster.api())
     };
     let found = api.list(&ListParams::default()).await;
     let (found, now) = (found.context("listing Pipelines")?, Timestamp::now());
-    let rows: Vec<Row> = found.items.iter().map(|it| Row::of(it, now)).collect();
+    // The CRD of the sharded kind may be missing or unreadable.
+    let parents = parents.list(&ListParams::default()).await;
+    let rows = rows(
+        &found.items,
+        &parents.map(|it| it.items).unwrap_or_default(),
+        now,
+    );
     match (arguments.output, text(&rows, now)) {
         (Some(format), _) => say(&written(&rows, format)?),
         (None, Some(text)) => say(&text),
@@ -36,6 +48,16 @@ pub(super) async fn run(cluster: &Cluster, arguments: &FleetArguments) -> anyhow
             Ok(())
         }
     }
+}
+
+fn rows(pipelines: &[Pipeline], parents: &[ShardedPipeline], now: Timestamp) -> Vec<Row> {
+    let parents = parents
+        .iter()
+        .filter(|it| it.status.iter().any(|status| status.class.is_some()));
+    let mut rows: Vec<Row> = parents.map(|it| Row::of(&it.as_pipeline(), now)).collect();
+    rows.extend(pipelines.iter().map(|it| Row::of(it, now)));
+    rows.sort_by(|a, b| (&a.namespace, &a.name).cmp(&(&b.namespace, &b.name)));
+    rows
 }
 
 #[derive(Debug, Serialize)]
@@ -80,7 +102,7 @@ impl Growth {
 
 impl Row {
     fn of(pipeline: &Pipeline, now: Timestamp) -> Self {
-        let spec = pipeline.spec.maintenance.clone().unwrap_or_default();
+        let spec = pipeline.effective().spec.maintenance.unwrap_or_default();
         let status = pipeline.status.clone().unwrap_or_default();
         let state = status.maintenance.clone().unwrap_or_default();
         let bounds = spec.grow_to.clone().unwrap_or_default();
@@ -114,8 +136,8 @@ impl Row {
         };
         let mut reasons = status.conditions.iter().map(|it| it.reason.as_str());
         if !spec.auto_update && reasons.any(|it| it == UpdateAvailable.as_str()) {
-            row.pending = vec!["operator".to_owned()];
-            if row.obstacle.is_none() {
+            row.pending.push("operator".to_owned());
+            if row.obstacle.is_none() && row.pending.len() == 1 {
                 row.state = Some(UpdateAvailable.as_str().to_owned());
                 row.obstacle = Some("autoUpdate is off; restart the group".to_owned());
             }
@@ -164,7 +186,10 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
-    use crate::kubernetes::decode::Decode as _;
+    use crate::{
+        api::ShardedPipelineSpec, kubernetes::decode::Decode as _,
+        plugin::cluster::class::tests::revision,
+    };
 
     #[test]
     fn each_group_shows_what_it_has_yet_to_get_and_why() {
@@ -204,5 +229,26 @@ mod tests {
         let first: Value = json!(rows[0]);
         assert_eq!(first["nextWindow"], "2027-01-02T02:00:00Z");
         assert_eq!(text(&rows, now).unwrap().lines().count(), 5);
+    }
+
+    #[test]
+    fn both_kinds_show_the_update_and_the_window_of_their_class() {
+        let time = "2027-01-01T12:00:00Z";
+        let applied =
+            revision(&json!({ "maintenance": { "window": { "schedule": "0 2 * * 6" } } }));
+        let update = json!({ "stage": "Pending", "since": time, "operator": "2", "class": { "name": "production", "digest": "next" } });
+        let status = json!({ "class": { "name": "production", "applied": applied }, "maintenance": { "update": update } });
+        let object = json!({ "metadata": { "name": "shop" }, "spec": {}, "status": status });
+        let pipelines = [Pipeline::decode_value(&object).unwrap()];
+        let parents = [
+            ShardedPipeline::decode_value(&object).unwrap(),
+            ShardedPipeline::new("plain", ShardedPipelineSpec::default()),
+        ];
+        let found = rows(&pipelines, &parents, time.parse().unwrap());
+        assert_eq!(found.len(), 2);
+        for row in found {
+            assert_eq!(row.pending, ["PipelineClass production (revision next)"]);
+            assert_eq!(row.next_window.as_deref(), Some("2027-01-02T02:00:00Z"));
+        }
     }
 }

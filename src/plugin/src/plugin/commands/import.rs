@@ -114,7 +114,12 @@ fn as_it_is(group: Group) -> Import {
         namespace: it.namespace.clone(),
         ..ObjectMeta::default()
     };
-    let mut import = Import::default();
+    let stored = group.as_pipeline();
+    let has_class = stored.status.iter().any(|it| it.class.is_some());
+    let mut import = Import {
+        written: has_class.then(|| stored.spec.as_written()),
+        ..Import::default()
+    };
     import.notes.push(format!(
         "The Service leads to the group {}, which is printed as it is.",
         group.name()
@@ -130,4 +135,22 @@ fn as_it_is(group: Group) -> Import {
         }
     }
     import
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::{api::Pipeline, kubernetes::decode::Decode as _};
+
+    #[test]
+    fn a_group_with_a_class_is_printed_without_the_built_in_number_of_pods() {
+        let object = json!({ "metadata": { "name": "shop" }, "spec": {}, "status": { "class": { "name": "preview" } } });
+        let import = as_it_is(Group::Pipeline(
+            Pipeline::decode_value(&object).unwrap().into(),
+        ));
+        assert!(!import.yaml().unwrap().contains("replicas"));
+        assert!(import.values().is_err());
+    }
 }

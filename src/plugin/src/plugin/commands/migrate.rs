@@ -283,7 +283,11 @@ async fn finish(
     let path = [group.root(), &["standby"]].concat();
     let standby = edit::ensure_not_applied(group.metadata(), &path).err();
     let standby = standby.map(|_| json!({ "fencedAt": null }));
-    group = group.change(cluster, json!({ "standby": standby })).await?;
+    let mut change = json!({ "standby": standby });
+    if let Some(class) = record.class.take() {
+        change["className"] = json!(class);
+    }
+    group = group.change(cluster, change).await?;
     helm::hand_over(cluster, &record, &group).await?;
     record.is_finished = true;
     group = record.save(cluster, &group).await?;

@@ -56,6 +56,8 @@ pub(crate) struct Import {
     pub(crate) hint: Option<&'static str>,
     /// Which protections each result gets or goes without, where the source left that open.
     pub(crate) notes: Vec<String>,
+    /// The spec of the only group as its user wrote it, if that group exists and has a class.
+    pub(crate) written: Option<Value>,
 }
 
 impl Import {
@@ -70,7 +72,12 @@ impl Import {
             .map(serde_json::to_value)
             .chain(clusters.map(serde_json::to_value));
         for written in objects {
-            let written = without_nulls(written.context("writing a Pipeline")?);
+            let mut written = without_nulls(written.context("writing a Pipeline")?);
+            match &self.written {
+                Some(spec) if self.clusters.is_empty() => written["spec"] = spec.clone(),
+                Some(spec) => written["spec"]["template"] = spec.clone(),
+                None => {}
+            }
             texts.push(yaml::to_string(&written).context("writing YAML")?);
         }
         Ok(texts.join("---\n"))
@@ -78,6 +85,15 @@ impl Import {
 
     /// The only group, as values of the chart `pipeline`.
     pub(crate) fn values(&self) -> anyhow::Result<String> {
+        if self
+            .written
+            .as_ref()
+            .is_some_and(|it| it["pipeline"]["replicas"].is_null())
+        {
+            bail!(
+                "the group takes its size from its class, which these values would override; omit -o values"
+            );
+        }
         match (self.pipelines.as_slice(), self.clusters.as_slice()) {
             ([only], []) => values::write(only, None),
             ([], [only]) => values::write(&only.as_pipeline(), Some(only.spec.shards)),

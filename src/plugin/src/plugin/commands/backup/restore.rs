@@ -7,8 +7,10 @@ use jiff::{Timestamp, Zoned};
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use kube::{ResourceExt as _, api::ObjectMeta};
 use pipeline_mover_api::{Failure, catalogue::Catalogue, restore::Target};
+use serde_json::{Value, json};
 use tokio::time::sleep;
 
+use self::class::Inheritance;
 use super::{catalogue, preflight, require_backups};
 use crate::{
     api::{
@@ -16,6 +18,7 @@ use crate::{
         label, names::Names,
     },
     controller::resolve::{Defaults, resolve},
+    kubernetes::{decode::Decode as _, error::is_conflict},
     plugin::{
         cluster::{Cluster, edit, protection, session::Interrupted},
         commands::arguments::backup::RestoreArguments,
@@ -29,6 +32,7 @@ use crate::{
 };
 
 mod bindings;
+pub(super) mod class;
 pub(super) mod sharded;
 mod wait;
 
@@ -47,14 +51,17 @@ const TRANSIENT: [&str; 4] = [
 pub(super) async fn run(
     cluster: anyhow::Result<Cluster>,
     source: &Pipeline,
+    inheritance: &Inheritance,
     arguments: &RestoreArguments,
 ) -> anyhow::Result<()> {
     let target = preflight::target(arguments, &Zoned::now())?;
+    let mut derived = derive(source, arguments, target)?;
+    let mut manifest = json!(derived.new);
+    manifest["spec"] = inheritance.spec(&mut derived)?;
     if arguments.dry_run {
-        return derive(source, arguments, target)?.print();
+        return derived.print(&manifest);
     }
     let cluster = &cluster?;
-    let derived = derive(source, arguments, target)?;
     let (name, is_from_file) = (derived.new.name_any(), arguments.file.is_some());
     let existing = unfinished(cluster, &derived.new).await?;
     if !arguments.yes {
@@ -62,14 +69,16 @@ pub(super) async fn run(
         Box::pin(check(cluster, source, &derived, is_from_file, image)).await?;
     }
     if existing.is_some() {
-        Box::pin(correct(cluster, &derived.new, is_from_file)).await?;
+        Box::pin(correct(
+            cluster,
+            &derived.new,
+            &manifest["spec"],
+            is_from_file,
+        ))
+        .await?;
     } else {
-        let created = cluster
-            .pipelines
-            .create(&edit::post_parameters(), &derived.new)
-            .await;
-        let created = Box::new(created.with_context(|| format!("creating pipeline/{name}"))?);
-        edit::release(&cluster.pipelines, &*created).await;
+        let created = Box::pin(edit::put::<Pipeline>(cluster, &manifest)).await;
+        created.with_context(|| format!("creating pipeline/{name}"))?;
         say(&format!("Created pipeline/{name}\n"))?;
     }
     for line in &derived.notes {
@@ -135,29 +144,29 @@ fn is_correctable(existing: &Pipeline, new: &Pipeline) -> bool {
 }
 
 /// Gives an unfinished restore the new target. A manifest's other settings may have been corrected too.
-async fn correct(cluster: &Cluster, new: &Pipeline, is_from_file: bool) -> anyhow::Result<()> {
+async fn correct(
+    cluster: &Cluster,
+    new: &Pipeline,
+    spec: &Value,
+    is_from_file: bool,
+) -> anyhow::Result<()> {
     let name = new.name_any();
     for _ in 0..UPDATE_ATTEMPTS {
         let existing = unfinished(cluster, new).await?;
-        let mut existing = existing
+        let existing = existing
             .with_context(|| format!("pipeline/{name} was deleted; run the command again"))?;
-        if !amend(&mut existing, new, is_from_file) {
+        let Some(corrected) = amended(&existing, spec, is_from_file) else {
             return Ok(());
-        }
+        };
         ensure_target_not_applied(&existing.metadata, &["spec"])?;
-        match cluster
-            .pipelines
-            .replace(&name, &edit::post_parameters(), &existing)
-            .await
-        {
-            Ok(written) => {
-                edit::release(&cluster.pipelines, &written).await;
+        match Box::pin(edit::put::<Pipeline>(cluster, &corrected)).await {
+            Ok(()) => {
                 return say(&format!(
                     "Updated the unfinished restore of pipeline/{name}\n"
                 ));
             }
-            Err(kube::Error::Api(refusal)) if refusal.code == 409 => {}
-            Err(error) => return Err(error).with_context(|| format!("updating pipeline/{name}")),
+            Err(error) if error.downcast_ref::<kube::Error>().is_some_and(is_conflict) => {}
+            Err(error) => return Err(error.context(format!("updating pipeline/{name}"))),
         }
     }
     bail!("pipeline/{name} keeps changing; run the command again")
@@ -173,15 +182,18 @@ fn ensure_target_not_applied(metadata: &ObjectMeta, root: &[&str]) -> anyhow::Re
     Ok(())
 }
 
-/// Returns whether `existing` changed.
-fn amend(existing: &mut Pipeline, new: &Pipeline, is_from_file: bool) -> bool {
-    let before = existing.clone();
-    if is_from_file {
-        existing.spec.clone_from(&new.spec);
-        existing.spec.backup.clone_from(&before.spec.backup);
+/// `existing` with the target of the `new` spec, unless that changes nothing.
+fn amended(existing: &Pipeline, new: &Value, is_from_file: bool) -> Option<Value> {
+    let before = existing.spec.as_written();
+    let mut spec = if is_from_file { new } else { &before }.clone();
+    if let Some(backup) = before.get("backup") {
+        spec["backup"] = backup.clone();
     }
-    existing.spec.bootstrap.clone_from(&new.spec.bootstrap);
-    *existing != before
+    spec["bootstrap"] = new["bootstrap"].clone();
+    let is_same = PipelineSpec::decode_value(&spec).is_ok_and(|it| it == existing.spec);
+    let mut object = json!(existing);
+    object["spec"] = spec;
+    (!is_same).then_some(object)
 }
 
 /// The operator repeats these checks, so a user who may not create pods can still restore.
@@ -222,6 +234,7 @@ fn judge(
 }
 
 struct Derived {
+    /// Its spec includes the values of the source's class.
     new: Pipeline,
     target: Target,
     /// What the user should know about the new Pipeline.
@@ -241,11 +254,11 @@ impl Derived {
         spec
     }
 
-    fn print(&self) -> anyhow::Result<()> {
+    fn print(&self, manifest: &Value) -> anyhow::Result<()> {
         for line in &self.notes {
             note(line);
         }
-        say(&written(&self.new, Format::Yaml)?)
+        say(&written(manifest, Format::Yaml)?)
     }
 }
 
@@ -301,9 +314,7 @@ fn derive(
     (spec.paused, spec.hibernated) = (None, None);
     // The default image may have changed to one that cannot read the data.
     spec.pipeline.image = spec.pipeline.image.or(status.image);
-    let mut notes = vec![format!(
-        "pipeline/{name} takes no backups until you set its spec.backup, with a new prefix."
-    )];
+    let mut notes = Vec::new();
     if backup.restore_when_empty && name == original {
         let text = "Pause any GitOps tool until this ends: applying the manifest would let restoreWhenEmpty choose the newest data.";
         notes.push(text.to_owned());
@@ -367,7 +378,6 @@ fn remove_addresses(spec: &mut PipelineSpec) -> Vec<&'static str> {
 #[cfg(test)]
 mod tests {
     use clap::Parser as _;
-    use serde_json::{Value, json};
 
     use super::*;
     use crate::plugin::{
@@ -555,12 +565,19 @@ status: { image: 'redis:7.4.1', later: {} }
         for line in ["shop", "-f shop.yaml"] {
             assert_eq!(restored(line).unwrap()["spec"]["later"], json!({ "a": 1 }));
         }
-        let new = manifest::parse(&MANIFEST.replace("a: 1", "a: 2"), None, None).unwrap();
+        let mut new = manifest::parse(MANIFEST, None, None)
+            .unwrap()
+            .spec
+            .as_written();
+        new["later"]["a"] = json!(2);
+        new["bootstrap"] = json!({ "store": { "claimName": "c" } });
         for (is_from_file, expected) in [(false, 1), (true, 2)] {
-            let mut existing = manifest::parse(MANIFEST, None, None).unwrap();
-            assert_eq!(amend(&mut existing, &new, is_from_file), is_from_file);
-            assert_eq!(json!(existing)["spec"]["later"]["a"], expected);
-            assert!(!amend(&mut existing, &new, is_from_file));
+            let existing = manifest::parse(MANIFEST, None, None).unwrap();
+            let object = amended(&existing, &new, is_from_file).unwrap();
+            assert_eq!(object["spec"]["later"]["a"], expected);
+            assert!(object["spec"]["pipeline"]["replicas"].is_null());
+            let existing = Pipeline::decode_value(&object).unwrap();
+            assert_eq!(amended(&existing, &new, is_from_file), None);
         }
     }
 }

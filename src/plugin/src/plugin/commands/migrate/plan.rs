@@ -9,10 +9,11 @@ use kube::ResourceExt as _;
 
 use super::{gitops, helm, record::Record, secrets, source, workloads};
 use crate::{
-    api::{quantity, share},
+    api::{class::Revision, quantity, share},
     plugin::{
-        cluster::{Cluster, edit, group::Group},
+        cluster::{Cluster, class, edit, group::Group},
         commands::{arguments::source::MigrateArguments, promote::service},
+        output::error::describe,
         source::{
             import::{self, NewSecret, Request, Running},
             survey::{self, Survey, member::Role, route},
@@ -45,7 +46,7 @@ impl Plan {
         let survey = Box::pin(Survey::of(cluster, service, &arguments.choices.hints)).await?;
         check_source(&survey)?;
         let has_created_group = existing.is_none();
-        let (group, mut secrets, mut notes) = match existing {
+        let (mut group, mut secrets, mut notes) = match existing {
             Some(group) => (own_standby(group, &survey)?, Vec::new(), Vec::new()),
             None => new_standby(&survey, arguments)?,
         };
@@ -79,6 +80,10 @@ impl Plan {
             created_secrets: secrets.iter().map(|it| it.name.clone()).collect(),
             ..Record::default()
         };
+        if has_created_group {
+            let default = Box::pin(class::find(&cluster.client, None)).await;
+            notes.extend(postpone_class(&mut group, &mut record, default));
+        }
         notes.extend(add_services(&mut record, &survey, &group)?);
         notes.extend(fork_warning(&survey));
         notes.extend(record.obstacle_to_return(&group).map(|why| {
@@ -163,6 +168,29 @@ fn new_standby(
         needs.secrets,
         notes,
     ))
+}
+
+/// Keeps the `default` class from a new standby, and returns the note about it.
+///
+/// A new group takes all of its class, which could lock the clients out. A running group that joins one keeps what they rely on.
+fn postpone_class(
+    group: &mut Group,
+    record: &mut Record,
+    default: anyhow::Result<Option<Revision>>,
+) -> Option<String> {
+    let note = match default.transpose()? {
+        Ok(Revision { name, .. }) => format!(
+            "the group joins the default PipelineClass {} after the move, and gets its settings, including any backups, in its \
+             next maintenance window. It keeps the source's logins, TLS, network access and eviction policy",
+            record.class.insert(name)
+        ),
+        Err(error) => format!(
+            "the group gets no PipelineClass ({}); to join one, set its className after the move",
+            describe(error)
+        ),
+    };
+    group.spec_mut().class_name = Some(String::new());
+    Some(note)
 }
 
 fn own_standby(group: Group, survey: &Survey) -> anyhow::Result<Group> {

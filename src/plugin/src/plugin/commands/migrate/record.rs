@@ -43,6 +43,9 @@ pub(super) struct Record {
     pub(super) directives: BTreeMap<String, BTreeMap<String, String>>,
     /// The Helm release of the Services.
     pub(super) release: Option<String>,
+    /// The class that the group joins after the move.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) class: Option<String>,
     pub(super) has_created_group: bool,
     pub(super) created_secrets: Vec<String>,
     /// Whether the source has resumed its writes although the group's promotion had begun.

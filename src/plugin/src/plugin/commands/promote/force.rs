@@ -65,7 +65,8 @@ pub(super) async fn prepare(cluster: &Cluster, parent: &str) -> anyhow::Result<(
 pub(super) async fn lift(cluster: &Cluster, parent: &str) -> Option<usize> {
     let shards = cluster.pipelines.list(&shards_of(parent)).await.ok()?;
     let shard = shards.items.iter().find(|it| is_following(it))?;
-    let Ok(FenceReport::Changed(servers)) = change_fence(cluster, shard, true).await else {
+    let shard = Box::new(shard.effective());
+    let Ok(FenceReport::Changed(servers)) = change_fence(cluster, &shard, true).await else {
         return None;
     };
     Some(servers)

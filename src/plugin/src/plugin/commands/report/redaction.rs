@@ -59,7 +59,9 @@ fn redact_fields(fields: &mut Map<String, Value>) {
         match (key.as_str(), value) {
             ("annotations", Value::Object(annotations)) => {
                 for (name, text) in annotations {
-                    if !ANNOTATIONS.contains(&name.as_str()) {
+                    if name == label::CLASS {
+                        redact_json(text);
+                    } else if !ANNOTATIONS.contains(&name.as_str()) {
                         *text = REDACTED.into();
                     }
                 }
@@ -73,6 +75,9 @@ fn redact_fields(fields: &mut Map<String, Value>) {
                     }
                 }
             }
+            ("defaults", text @ Value::String(_)) => redact_json(text),
+            // Names of fields, which would be mistaken for an option and its password.
+            ("held", Value::Array(paths)) if paths.iter().all(Value::is_string) => {}
             ("env", Value::Array(variables)) => {
                 for value in variables.iter_mut().filter_map(|one| one.get_mut("value")) {
                     *value = REDACTED.into();
@@ -82,6 +87,18 @@ fn redact_fields(fields: &mut Map<String, Value>) {
             (_, value) => redact(value),
         }
     }
+}
+
+/// Redacts an object that is stored as JSON text, such as the defaults of a class.
+fn redact_json(text: &mut Value) {
+    let parsed = text.as_str().and_then(|it| it.parse::<Value>().ok());
+    *text = match parsed {
+        Some(mut object) => {
+            redact(&mut object);
+            object.to_string().into()
+        }
+        None => REDACTED.into(),
+    };
 }
 
 /// Redacts a list of arguments, including each one that follows the name of a password.
@@ -201,6 +218,28 @@ mod tests {
         assert_eq!(
             spec["config"],
             json!({ "ldap.bind-passwd": REDACTED, "hz": 20 })
+        );
+    }
+
+    #[test]
+    fn the_defaults_of_a_class_are_redacted_like_a_spec() {
+        let containers = json!([{ "env": [{ "name": "KEY", "value": "canary" }] }]);
+        let data =
+            json!({ "image": "redis:8", "podTemplate": { "spec": { "containers": containers } } });
+        let revision =
+            json!({ "defaults": json!({ "pipeline": data }).to_string(), "held": ["auth", "tls"] });
+        let class = json!({ "applied": revision });
+        let mut object = json!({
+            "metadata": { "annotations": { "kubernetes.lol/class": class.to_string() } },
+            "status": { "class": class, "maintenance": { "update": { "class": revision } } },
+            "broken": { "defaults": "{canary" },
+        });
+        redact(&mut object);
+        let text = object.to_string();
+        assert!(!text.contains("canary"), "{text}");
+        assert_eq!(
+            ["redis:8", "tls"].map(|it| text.matches(it).count()),
+            [3, 3]
         );
     }
 

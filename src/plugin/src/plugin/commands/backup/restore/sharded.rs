@@ -8,8 +8,8 @@ use serde_json::json;
 use tokio::time::sleep;
 
 use super::{
-    CHECK_START_MAX, Derived, derive, ensure_target_not_applied, judge, require_target_after_loss,
-    wait,
+    CHECK_START_MAX, Derived, Inheritance, derive, ensure_target_not_applied, judge,
+    require_target_after_loss, wait,
 };
 use crate::{
     api::{
@@ -37,17 +37,20 @@ pub(in crate::plugin::commands::backup) async fn run(
     cluster: anyhow::Result<Cluster>,
     source: &ShardedPipeline,
     shards: &[Pipeline],
+    inheritance: &Inheritance,
     arguments: &RestoreArguments,
 ) -> anyhow::Result<()> {
     let target = preflight::target(arguments, &Zoned::now())?;
     for shard in shards {
         require_target_after_loss(shard, target.as_ref())?;
     }
-    let (new, derived) = derive_sharded(source, arguments, target)?;
+    let (new, mut derived) = derive_sharded(source, arguments, target)?;
+    let mut manifest = json!(new);
+    manifest["spec"]["template"] = inheritance.spec(&mut derived)?;
     let notes = || derived.notes.iter().for_each(|it| note(&in_template(it)));
     if arguments.dry_run {
         notes();
-        return say(&written(&new, Format::Yaml)?);
+        return say(&written(&manifest, Format::Yaml)?);
     }
     let (cluster, name) = (&cluster?, new.name_any());
     Box::pin(outlast_predecessor(cluster, &name)).await?;
@@ -73,10 +76,8 @@ pub(in crate::plugin::commands::backup) async fn run(
             "Updated the unfinished restore of shardedpipeline/{name}\n"
         ))?;
     } else {
-        let created = api(cluster).create(&edit::post_parameters(), &new).await;
-        let created =
-            Box::new(created.with_context(|| format!("creating shardedpipeline/{name}"))?);
-        edit::release(&api(cluster), &*created).await;
+        let created = Box::pin(edit::put::<ShardedPipeline>(cluster, &manifest)).await;
+        created.with_context(|| format!("creating shardedpipeline/{name}"))?;
         say(&format!("Created shardedpipeline/{name}\n"))?;
     }
     notes();
@@ -214,7 +215,10 @@ mod tests {
     use super::*;
     use crate::{
         kubernetes::decode::Decode as _,
-        plugin::cluster::protection::tests::{with_defaults, without_defaults},
+        plugin::cluster::{
+            group::Group,
+            protection::tests::{with_defaults, without_defaults},
+        },
     };
 
     #[tokio::test]
@@ -229,13 +233,15 @@ mod tests {
             json!({"metadata": {"name": "shop"}, "spec": {"shards": 2, "template": template}});
         let source = serde_json::from_value(parent).unwrap();
         let shards = [shard("shop-0", json!([])), shard("shop-1", json!([lost]))];
+        let mut group = Group::Sharded(Box::new(ShardedPipeline::clone(&source)));
+        let inheritance = Inheritance::read(None, &mut group).await.unwrap();
         let refusal = async |backup: Option<&str>| {
             let cluster = Err(anyhow!("no cluster"));
             let arguments = RestoreArguments {
                 backup: backup.map(str::to_owned),
                 ..RestoreArguments::default()
             };
-            let outcome = Box::pin(run(cluster, &source, &shards, &arguments)).await;
+            let outcome = Box::pin(run(cluster, &source, &shards, &inheritance, &arguments)).await;
             outcome.unwrap_err().to_string()
         };
         assert!(refusal(None).await.starts_with("pipeline/shop-1 lost data"));

@@ -6,7 +6,10 @@ use super::*;
 use crate::{
     api::Pipeline,
     kubernetes::decode::Decode as _,
-    plugin::source::survey::tests::{member, spec, survey},
+    plugin::{
+        cluster::class::tests::revision,
+        source::survey::tests::{member, spec, survey},
+    },
 };
 
 fn source() -> Survey {
@@ -72,4 +75,23 @@ fn a_service_that_cannot_be_taken_over_stops_the_move_only_if_the_user_named_it(
     );
     "outside".clone_into(&mut source.service);
     assert!(add_services(&mut record, &source, &group).is_err());
+}
+
+#[test]
+fn a_new_standby_joins_the_default_class_only_after_the_move() {
+    for (default, at_first, afterwards) in [
+        (
+            Ok(Some(revision(&json!({ "tls": {} })))),
+            Some(""),
+            Some("production"),
+        ),
+        (Err(anyhow::anyhow!("forbidden")), Some(""), None),
+        (Ok(None), None, None),
+    ] {
+        let (mut group, mut record) = (group(&json!({})), Record::default());
+        let note = postpone_class(&mut group, &mut record, default);
+        assert_eq!(group.view().spec.class_name.as_deref(), at_first);
+        assert_eq!(record.class.as_deref(), afterwards);
+        assert_eq!(note.is_some(), at_first.is_some());
+    }
 }
