@@ -26,6 +26,7 @@ pipeline-{{ include "pipeline.name" . }}.{{ .Release.Namespace }}.svc
 {{- with ((.Values.spec).networking).clusterDomain }}.{{ . }}{{ end -}}
 {{- end -}}
 
+{{/* Helm cannot see the TLS of a PipelineClass. The binding Secret always has the right port. */}}
 {{- define "pipeline.port" -}}
 {{- $_ := include "pipeline.name" . -}}
 {{- $spec := .Values.spec | default dict -}}
@@ -55,6 +56,9 @@ Wait for the group:
   kubectl wait {{ lower $kind }}/{{ $name }} --namespace {{ .Release.Namespace }} --for=condition=Ready --timeout=10m
 
 Connect {{ eq $kind "Pipeline" | ternary "any" "a cluster" }} client to {{ include "pipeline.address" . }}{{ if hasKey $spec "tls" }}, with TLS{{ end }}.
+{{- if and (not (hasKey $spec "tls")) (dig "className" "default" $spec) }}
+If the group has a PipelineClass that requires TLS, the port is 6380.
+{{- end }}
 {{- if $spec.noPassword }}
 It has no password, so any pod can read and write its data.
 {{- end }}
@@ -63,9 +67,11 @@ The Secret {{ include "pipeline.secretName" . }} has the connection details. To 
 
   kubectl get secret {{ include "pipeline.secretName" . }} --namespace {{ .Release.Namespace }} -o jsonpath='{.data.uri}' | base64 -d
 {{- end }}
-{{- $storage := $spec.pipeline.storage | default dict }}
+{{- $storage := dig "pipeline" "storage" dict $spec }}
 {{ if or $storage.size $storage.persistentVolumeClaim }}
 Uninstalling the release stops the group{{ if dig "keepAfterDeletion" true $storage }} and keeps its PVCs{{ else }} and deletes its PVCs{{ end }}.
+{{- else if and .Values.className (not (hasKey $storage "emptyDir")) }}
+Uninstalling the release stops the group. The PipelineClass {{ .Values.className }} decides whether it has PVCs, and whether they remain.
 {{- else }}
 The group has no volume. Its data is lost when all its pods are gone at once, or when you uninstall the release.
 {{- end }}

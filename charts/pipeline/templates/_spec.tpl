@@ -3,7 +3,7 @@ Turns the values into a Pipeline's spec. These templates are internal to the cha
 */}}
 
 {{- define "pipeline.kind" -}}
-{{- eq .Values.size "sharded" | ternary "ShardedPipeline" "Pipeline" -}}
+{{- eq (.Values.size | default "") "sharded" | ternary "ShardedPipeline" "Pipeline" -}}
 {{- end -}}
 
 {{/* No label has a version, so that a new chart version alone changes no object. */}}
@@ -21,12 +21,24 @@ The paths of the values that set the spec, so that the operator's remedies can n
 {{- $servers := $own.pipeline | default dict -}}
 {{- $storage := $servers.storage | default dict -}}
 {{- $names := list "spec" "shards" -}}
-{{- if not (or (hasKey $servers "replicas") (hasKey ($own.duke | default dict) "replicas") (eq .Values.size "sharded")) }}{{ $names = append $names "size" }}{{ end -}}
+{{- if not (or (hasKey $servers "replicas") (hasKey ($own.duke | default dict) "replicas") (eq (include "pipeline.kind" .) "ShardedPipeline")) }}{{ $names = append $names "size" }}{{ end -}}
 {{- if not (($servers.resources).limits).memory }}{{ $names = append $names "memory" }}{{ end -}}
 {{- if not (pick $storage "size" "storageClassName" "emptyDir" "persistentVolumeClaim") }}{{ $names = concat $names (list "volume.enabled" "volume.size" "volume.storageClassName") }}{{ end -}}
 {{- if not ($own.auth).secret }}{{ $names = concat $names (list "password.enabled" "password.existingSecret") }}{{ end -}}
 {{- $aliases := .Template.BasePath | trimSuffix "/templates" | splitList "/charts/" | rest -}}
 {{- range $index, $name := $names }}{{ if $index }} {{ end }}{{ append $aliases $name | join "." }}{{ end -}}
+{{- end -}}
+
+{{/*
+The values with their defaults, unless a class supplies those. In values.yaml, a default could not be told from a user's choice.
+*/}}
+{{- define "pipeline.values" -}}
+{{- $values := pick .Values "size" "memory" "mode" "volume" "password" | deepCopy -}}
+{{- if not .Values.className -}}
+{{- $defaults := dict "size" "single" "memory" "256Mi" "mode" "store" "volume" (dict "enabled" true "size" "auto") "password" (dict "enabled" true) -}}
+{{- $values = mergeOverwrite $defaults $values -}}
+{{- end -}}
+{{- toJson $values -}}
 {{- end -}}
 
 {{/* Takes a list of a value's name and the value, and returns the size in MiB. */}}
@@ -66,49 +78,76 @@ The paths of the values that set the spec, so that the operator's remedies can n
 {{- $_ := set $own.pipeline "customConfig" $lines -}}
 {{- end -}}
 
-{{- $isSingle := eq .Values.size "single" -}}
+{{- $values := include "pipeline.values" . | fromJson -}}
+{{- $class := .Values.className -}}
+{{- $servers := dict -}}
+{{- $spec := dict -}}
+{{- with $class }}{{ $_ := set $spec "className" . }}{{ end -}}
+
+{{- /* sharded selects the kind, and leaves the size of a shard to the class. */ -}}
+{{- if and $values.size (not (and $class (eq (include "pipeline.kind" .) "ShardedPipeline"))) -}}
+{{- $isSingle := eq $values.size "single" -}}
+{{- $_ := set $servers "replicas" ($isSingle | ternary 1 3) -}}
+{{- $_ := set $spec "duke" (dict "replicas" ($isSingle | ternary 0 3)) -}}
+{{- end -}}
+
+{{- $memory := "" -}}
+{{- $mebibytes := 0 -}}
+{{- if hasKey $values "memory" -}}
 {{- /* The operator sets no limit if the spec has only a request. */ -}}
-{{- $isUnlimited := eq .Values.memory "unlimited" -}}
-{{- $memory := $isUnlimited | ternary "256Mi" .Values.memory -}}
-{{- $mebibytes := include "pipeline.mebibytes" (list "memory" $memory) | int64 -}}
-{{- $resources := dict "requests" (dict "cpu" "50m" "memory" $memory) "limits" (dict "memory" $memory) -}}
+{{- $isUnlimited := eq $values.memory "unlimited" -}}
+{{- $memory = $isUnlimited | ternary "256Mi" $values.memory -}}
+{{- $mebibytes = include "pipeline.mebibytes" (list "memory" $memory) | int64 -}}
+{{- $resources := dict "requests" (dict "memory" $memory) "limits" (dict "memory" $memory) -}}
 {{- if $isUnlimited }}{{ $_ := unset $resources "limits" }}{{ end -}}
-{{- $servers := dict "replicas" ($isSingle | ternary 1 3) "resources" $resources -}}
-{{- $spec := dict "pipeline" $servers "duke" (dict "replicas" ($isSingle | ternary 0 3)) -}}
+{{- if not $class }}{{ $_ := set $resources.requests "cpu" "50m" }}{{ end -}}
+{{- $_ := set $servers "resources" $resources -}}
+{{- end -}}
 
 {{- $storage := dig "pipeline" "storage" dict $own -}}
 {{- $hasVolume := or $storage.size $storage.persistentVolumeClaim -}}
-{{- if and .Values.volume.enabled (not (kindIs "map" $storage.emptyDir)) (not (kindIs "map" $storage.persistentVolumeClaim)) -}}
-{{- $size := .Values.volume.size -}}
+{{- $allowsVolume := dig "volume" "enabled" true $values -}}
+{{- if and $allowsVolume (not (kindIs "map" $storage.emptyDir)) (not (kindIs "map" $storage.persistentVolumeClaim)) -}}
+{{- $volume := dict -}}
+{{- if or $values.volume.enabled (hasKey $values.volume "size") -}}
+{{- $size := dig "volume" "size" "auto" $values -}}
 {{- /* The operator resolves auto, because only it sees the existing PVCs when Argo CD renders the chart. */ -}}
 {{- if and (ne $size "auto") (not $storage.size) -}}
 {{- if lt (include "pipeline.mebibytes" (list "volume.size" $size) | int64) $mebibytes -}}
 {{- fail (printf "volume.size (%s) is smaller than memory (%s), so the volume could fill up. Raise it, preferably to four times the memory" $size $memory) -}}
 {{- end -}}
 {{- end -}}
-{{- $_ := set $servers "storage" (dict "size" $size) -}}
-{{- with .Values.volume.storageClassName }}{{ $_ := set $servers.storage "storageClassName" . }}{{ end -}}
+{{- $_ := set $volume "size" $size -}}
 {{- $hasVolume = true -}}
 {{- end -}}
+{{- with $values.volume.storageClassName }}{{ $_ := set $volume "storageClassName" . }}{{ end -}}
+{{- with $volume }}{{ $_ := set $servers "storage" . }}{{ end -}}
+{{- end -}}
 {{- /* The operator gives a new group a volume and a password unless its spec opts out. */ -}}
-{{- if and (not $hasVolume) (not (kindIs "map" $storage.emptyDir)) }}{{ $_ := set $servers "storage" (dict "emptyDir" dict) }}{{ end -}}
+{{- if not (or $allowsVolume $hasVolume (kindIs "map" $storage.emptyDir)) }}{{ $_ := set $servers "storage" (dict "emptyDir" dict) }}{{ end -}}
 
-{{- $isCache := eq .Values.mode "cache" -}}
+{{- with $values.mode -}}
+{{- $isCache := eq . "cache" -}}
 {{- $config := dict "maxmemory-policy" ($isCache | ternary "allkeys-lru" "noeviction") -}}
 {{- if and $hasVolume (not $isCache) }}{{ $_ := set $config "appendonly" "yes" }}{{ end -}}
 {{- /* The operator refuses a directive that config and customConfig set differently. */ -}}
 {{- range dig "pipeline" "customConfig" list $own }}{{ $_ := unset $config (regexFind "\\S+" . | lower) }}{{ end -}}
 {{- with $config }}{{ $_ := set $servers "config" . }}{{ end -}}
+{{- end -}}
+{{- with $servers }}{{ $_ := set $spec "pipeline" . }}{{ end -}}
 
-{{- with .Values.password -}}
-{{- if and .enabled $own.noPassword -}}
+{{- with $values.password -}}
+{{- if or (hasKey . "enabled") .existingSecret -}}
+{{- $isEnabled := dig "enabled" true . -}}
+{{- if and $isEnabled $own.noPassword -}}
 {{- fail "spec.noPassword is set, but password.enabled is true; set password.enabled to false instead" -}}
-{{- else if .enabled -}}
+{{- else if $isEnabled -}}
 {{- $_ := set $spec "auth" (empty .existingSecret | ternary dict (dict "secret" (dict "name" .existingSecret "keys" (list .key)))) -}}
 {{- else if .existingSecret -}}
 {{- fail "password.existingSecret is set, but password.enabled is false; remove one of them" -}}
 {{- else if not (hasKey $own "auth") -}}
 {{- $_ := set $spec "noPassword" true -}}
+{{- end -}}
 {{- end -}}
 {{- end -}}
 

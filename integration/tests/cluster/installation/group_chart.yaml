@@ -69,6 +69,29 @@
       argocd.argoproj.io/sync-options: Delete=false,PruneLast=true
       kubernetes.lol/chart-values: redis.spec redis.shards redis.size redis.password.enabled redis.password.existingSecret
 
+# With a class, the spec has only what the values set.
+- values: {className: gold}
+  fields: {/spec: {className: gold}}
+- values: {className: gold, size: sharded}
+  fields: {/spec: {shards: 3, template: {className: gold}}}
+- values: {className: gold, memory: 1Gi, volume: {storageClassName: fast}, password: {existingSecret: login}}
+  fields:
+    /spec:
+      className: gold
+      auth: {secret: {name: login, keys: [password]}}
+      pipeline: {resources: {requests: {memory: 1Gi}, limits: {memory: 1Gi}}, storage: {storageClassName: fast}}
+- values: {className: gold, size: single, mode: store, volume: {enabled: true}, password: {enabled: true}}
+  fields:
+    /spec:
+      className: gold
+      auth: {}
+      duke: {replicas: 0}
+      pipeline: {replicas: 1, config: {appendonly: "yes", maxmemory-policy: noeviction}, storage: {size: auto}}
+- values: {className: gold, volume: {enabled: false}, password: {enabled: false}}
+  fields: {/spec: {className: gold, noPassword: true, pipeline: {storage: {emptyDir: {}}}}}
+- values: {spec: {className: ""}}
+  fields: {/spec/className: "", /spec/pipeline/replicas: 1}
+
 # Any release name gives a name that both kinds accept. A changed result would rename existing groups.
 - release: a-very.long-release-name-that-has-fifty-three-chars-x
   values: {size: sharded}
