@@ -29,6 +29,11 @@ annotations:
       name: shardedpipeline.kubernetes.lol
       displayName: ShardedPipeline
       description: A Valkey or Redis cluster in which each shard is a Pipeline
+    - kind: PipelineClass
+      version: v1
+      name: pipelineclass.kubernetes.lol
+      displayName: PipelineClass
+      description: Defaults and limits that the groups of all namespaces can share
   artifacthub.io/crdsExamples: |
     - apiVersion: kubernetes.lol/v1
       kind: Pipeline

@@ -13,11 +13,16 @@ use crate::{api::crd, controller::plan::input::remedy::in_template, plugin};
 
 pub(crate) const PIPELINE: &str = "Pipeline";
 pub(crate) const SHARDED: &str = "ShardedPipeline";
+const CLASS: &str = "PipelineClass";
 
 static SCHEMAS: LazyLock<Value> = LazyLock::new(|| {
-    let [plain, sharded] = [crd::definition(), crd::sharded_definition()]
-        .map(|it| json!(it.spec.versions[0].schema)["openAPIV3Schema"].take());
-    json!({ PIPELINE: plain, SHARDED: sharded })
+    let [plain, sharded, class] = [
+        crd::definition(),
+        crd::sharded_definition(),
+        crd::class_definition(),
+    ]
+    .map(|it| json!(it.spec.versions[0].schema)["openAPIV3Schema"].take());
+    json!({ PIPELINE: plain, SHARDED: sharded, CLASS: class })
 });
 static PATH: LazyLock<Regex> =
     LazyLock::new(|| Regex::new(r"(?:^|[^\w./{])(spec(?:\.[a-zA-Z]+)+)( on a source)?").unwrap());
@@ -44,7 +49,9 @@ pub(crate) fn check(message: &str, kinds: &[&str]) -> Result<(), String> {
     for found in PATH.captures_iter(message) {
         let path: Vec<&str> = found[1].split('.').collect();
         let kinds = found.get(2).map_or(kinds, |_| &[PIPELINE]);
-        if !kinds.iter().any(|kind| exists(&SCHEMAS[kind], &path)) {
+        // A group's message may quote a field of its class.
+        let mut candidates = kinds.iter().chain(&[CLASS]);
+        if !candidates.any(|kind| exists(&SCHEMAS[kind], &path)) {
             return Err(format!("{kinds:?} has no field {}", &found[1]));
         }
     }
@@ -104,7 +111,9 @@ fn messages_and_runbooks_name_only_fields_and_commands_that_exist() {
         ("src/mover/src", &[PIPELINE]),
         ("src/sharded", &[SHARDED]),
         ("src/model/src/api/image.rs", &[PIPELINE]),
+        ("src/model/src/api/class/limits.rs", BOTH),
         ("src/plugin/src", BOTH),
+        ("docs/classes.md", BOTH),
         ("docs/conditions.md", BOTH),
         ("docs/runbooks", BOTH),
         ("docs/troubleshooting.md", BOTH),
@@ -130,6 +139,7 @@ fn a_wrong_name_is_found() {
     for (message, kind) in [
         ("raise spec.pipeline.memory.percent", PIPELINE),
         ("raise spec.pipeline.replicas", SHARDED),
+        ("remove spec.defaults.paused", PIPELINE),
         ("run kubectl pipeline reboot tea", PIPELINE),
         ("run kubectl pipeline restart tea --force", PIPELINE),
     ] {

@@ -32,6 +32,7 @@ use clap::CommandFactory as _;
 const LABELS: &[&str] = &[
     label::ACCEPT_DATA_LOSS,
     label::CANDIDATE,
+    label::CLASS,
     label::CLOSED_BECAUSE,
     label::COMPONENT,
     label::DEFAULT_IMAGE,
@@ -41,6 +42,7 @@ const LABELS: &[&str] = &[
     label::FILES_REQUESTED,
     label::GROWN_MEMORY,
     label::HASH,
+    label::IS_DEFAULT_CLASS,
     label::KEPT_FOR,
     label::LIVE_DIRECTIVES,
     label::MADE_FOR,
@@ -88,6 +90,7 @@ pub(crate) fn surface() -> Surface {
         crd::sharded_definition(),
         "sharded crd columns",
     );
+    add_crd(&mut surface, crd::class_definition(), "class crd columns");
     add_objects(&mut surface);
     add_template_hashes(&mut surface);
     add_resolved_defaults(&mut surface);

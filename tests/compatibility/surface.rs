@@ -324,9 +324,11 @@ mod tests {
         assert_eq!(narrowed, expected);
     }
 
-    /// Compares an edited `spec.duke` with today's.
+    /// Compares an edited `spec.duke` with today's, which gets a default that an edit can change.
     fn breaks_with_duke(edit: impl FnOnce(&mut Value)) -> Vec<String> {
         let mut schema = current::crd_version()["schema"]["openAPIV3Schema"].take();
+        let duke = &mut schema["properties"]["spec"]["properties"]["duke"];
+        duke["properties"]["replicas"]["default"] = json!(3);
         let (mut before, mut after) = (Surface::default(), Surface::default());
         before.add_schema("Pipeline", &schema);
         edit(&mut schema["properties"]["spec"]["properties"]["duke"]);

@@ -12,9 +12,13 @@ rules:
   - apiGroups: [kubernetes.lol]
     resources: [shardedpipeline]
     verbs: [get, list, watch, patch]
+  # Watch PipelineClasses. An operator that watches only some namespaces does not use them.
+  - apiGroups: [kubernetes.lol]
+    resources: [pipelineclass]
+    verbs: [get, list, watch]
   # Report status.
   - apiGroups: [kubernetes.lol]
-    resources: [pipeline/status, shardedpipeline/status]
+    resources: [pipeline/status, pipelineclass/status, shardedpipeline/status]
     verbs: [update]
   # Set owner references on clusters that enforce this permission.
   - apiGroups: [kubernetes.lol]

@@ -89,6 +89,10 @@ rules:
   - apiGroups: [kubernetes.lol]
     resources: [pipeline, pipeline/scale, pipeline/status, shardedpipeline, shardedpipeline/scale, shardedpipeline/status]
     verbs: [get, list, watch]
+  # Classes are cluster-scoped, so only a ClusterRoleBinding grants this.
+  - apiGroups: [kubernetes.lol]
+    resources: [pipelineclass]
+    verbs: [get, list, watch]
 ---
 # Lets the built-in edit and admin roles manage Pipelines.
 apiVersion: rbac.authorization.k8s.io/v1

@@ -181,6 +181,7 @@ fn write_manifests(source: &Source, output: &Path) -> Result<()> {
     let crds = [
         read("charts/pipelineoperator/crds/pipeline.yaml")?,
         read("charts/pipelineoperator/crds/shardedpipeline.yaml")?,
+        read("charts/pipelineoperator/crds/pipelineclass.yaml")?,
     ];
     for (file, text) in [
         ("crd.yaml", crds.join("---\n")),

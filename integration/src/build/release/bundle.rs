@@ -24,6 +24,7 @@ const EXAMPLES: &[&str] = &[
     "example/pipeline.yaml",
     "example/production.yaml",
     "example/sharded/pipeline.yaml",
+    "example/classes/preview.yaml",
 ];
 const SUMMARY: &str = "Runs highly available Redis and Valkey replication groups on Kubernetes";
 /// What tells the manager how to read the bundle: in a file of it, and as labels of its image.
@@ -92,6 +93,10 @@ pub fn write(source: &Path, output: &Path) -> Result<()> {
             crd::sharded_crd_yaml(),
         ),
         (
+            manifests.join("pipelineclass.crd.yaml"),
+            crd::class_crd_yaml(),
+        ),
+        (
             metadata.join("annotations.yaml"),
             serde_saphyr::to_string(&json!({ "annotations": annotations }))?,
         ),
@@ -116,7 +121,7 @@ fn role_rules(objects: &[Value], is_own: impl Fn(&Value) -> bool) -> Vec<Value> 
 }
 
 /// What catalogues show of the CRDs.
-fn owned_kinds() -> [Value; 2] {
+fn owned_kinds() -> [Value; 3] {
     let owned = [
         (
             crd::definition(),
@@ -125,6 +130,10 @@ fn owned_kinds() -> [Value; 2] {
         (
             crd::sharded_definition(),
             "A Valkey or Redis cluster in which each shard is a Pipeline",
+        ),
+        (
+            crd::class_definition(),
+            "Defaults and limits that the groups of all namespaces can share",
         ),
     ];
     owned.map(|(definition, description)| {
