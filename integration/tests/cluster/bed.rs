@@ -165,6 +165,8 @@ impl Bed {
         }
         let bed = Self::on(Cluster::up(&settings).await?, place);
         bed.install().await?;
+        // A run that was killed may have left a default class, which every new group would get.
+        bed.kubectl(&["delete", "pipelineclass", "--all"]).await?;
         *ready = true;
         Ok(bed)
     }

@@ -5,6 +5,7 @@
 
 mod backup;
 mod bed;
+mod classes;
 mod cleanup;
 mod clients;
 mod defaults;

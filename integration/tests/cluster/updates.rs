@@ -1,6 +1,6 @@
 //! Planned changes to a running group: configuration, rolling updates, scaling and drains.
 
-mod automatic;
+pub(crate) mod automatic;
 mod change;
 mod drained_together;
 mod drains;

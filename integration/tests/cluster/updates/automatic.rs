@@ -101,7 +101,7 @@ fn spec(hours: i8) -> Value {
 }
 
 /// Changes the operator's environment, and waits until only new pods run.
-async fn configure(bed: &Bed, variables: &[&str]) -> Result<()> {
+pub(crate) async fn configure(bed: &Bed, variables: &[&str]) -> Result<()> {
     let (name, namespace) = operator::DEPLOYMENT;
     let deployment = format!("deployment/{name}");
     let set = ["set", "env", &deployment, "-n", namespace];
