@@ -134,6 +134,10 @@ fn parse_kind<K: Decode + Resource<DynamicType = ()>>(
         bail!(mistakes.iter().map(describe).collect::<Vec<_>>().join("; "));
     }
     let mut object = without_empty_values(object);
+    // The API server gives a manifest with only a name the empty spec.
+    if object["spec"].is_null() {
+        object["spec"] = json!({});
+    }
     let mut notes = bare_sections(&object);
     notes.extend(
         namespace
@@ -411,6 +415,17 @@ items:
             let mut object = json!({ "metadata": { "namespace": "basket" }, "spec": spec });
             assert!(relocate(&mut object, "staging")[1].contains("networking.external"));
             assert!(matches!(&bare_sections(&object)[..], [only] if only.starts_with("auth ")));
+        }
+    }
+
+    #[test]
+    fn a_manifest_needs_no_spec() {
+        for rest in ["", "spec:"] {
+            let text = format!("kind: Pipeline\nmetadata: {{ name: shop }}\n{rest}");
+            assert_eq!(
+                parse(&text, None, None).unwrap().spec.as_written(),
+                json!({})
+            );
         }
     }
 
