@@ -15,7 +15,7 @@ use crate::{
             maintenance::{ClassOffer, ClassRequest},
             sizing,
         },
-        resolve::{Defaults, Resolved, resolve},
+        resolve::{Defaults, Resolved, resolve, warning},
     },
     kubernetes::store::classes::Guarded,
 };
@@ -93,7 +93,10 @@ pub(crate) fn problem(class: &PipelineClass) -> Option<String> {
         Ok(spec) => spec,
         Err(error) => return Some(format!("spec.defaults: {error}")),
     };
-    let invalid = resolve(&sample.as_new_group(), &Defaults::default()).err()?;
+    let sample = sample.as_new_group();
+    let Err(invalid) = resolve(&sample, &Defaults::default()) else {
+        return warning::bare_keys(&class.metadata, "spec.defaults", &sample.spec).pop();
+    };
     let problems = invalid.problems.iter().map(ToString::to_string);
     let problems = problems.map(|it| it.replace("spec.", "spec.defaults."));
     Some(problems.collect::<Vec<_>>().join("; "))

@@ -120,6 +120,15 @@ fn a_missing_or_invalid_class_refuses_a_new_group_and_only_warns_a_running_one()
 }
 
 #[test]
+fn a_key_that_kubectl_has_dropped_makes_the_class_invalid() {
+    let applied = json!({ "spec": { "defaults": { "tls": null } } }).to_string();
+    let annotations = json!({ "kubectl.kubernetes.io/last-applied-configuration": applied });
+    let class = json!({ "metadata": { "annotations": annotations }, "spec": {} });
+    let why = super::problem(&Guarded::decode_value(&class).unwrap().0.unwrap());
+    assert!(why.unwrap().starts_with("spec.defaults.tls has no value"));
+}
+
+#[test]
 fn a_change_is_offered_once_the_group_has_run_also_after_it_is_recreated() {
     let [old, new] = ["1Gi", "2Gi"].map(|it| gold(&json!({ "defaults": memory(it) })));
     let mut starting = Group::default();
