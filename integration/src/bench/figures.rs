@@ -149,6 +149,10 @@ impl Setup {
             (1, image::programs().await?, image::operator().await?)
         } else {
             let folder = image::release_programs().await?;
+            // The fleet benchmark times the plugin beside the operator.
+            if plan.only.is_empty() || plan.only.contains(&Subject::Fleet) {
+                image::release_plugin().await?;
+            }
             (plan.samples.get(), folder.clone(), folder)
         };
         Ok(Self {

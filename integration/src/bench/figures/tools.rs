@@ -17,13 +17,18 @@ const MOVER_BENCHMARK: &str = "test --workspace --locked --test backup -- --igno
     --exact benchmark::archive benchmark::backup_and_restore";
 
 /// The rows of the fleet benchmark that the page shows, and their labels there.
-const FLEET_ROWS: [(&str, &str); 8] = [
+const FLEET_ROWS: [(&str, &str); 10] = [
     ("CPU at rest, millicores", "Idle CPU, millicores"),
     ("CPU per poll, ms", "CPU per poll"),
     ("memory at rest, MiB", "Idle memory, MiB"),
     ("API requests at rest", "Idle API requests"),
     ("cold start until quiet, s", "Cold start, seconds"),
     ("failover to labels, ms", "Failover to pod labels"),
+    ("status -A, s", "`status -A`, seconds"),
+    (
+        "groups without a figure in status -A",
+        "Groups that it lacks figures for",
+    ),
     (
         "reconnector's CPU at rest, millicores",
         "One idle reconnector, millicores",
