@@ -232,7 +232,12 @@ pub(super) async fn until_ready(client: &Client, size: u16) -> Result<()> {
                 format!("{ready} of {size} are Ready; {first}")
             })?;
             let pipeline = next.context("the watch ended")?;
-            let Some(status) = pipeline.data.get("status") else {
+            // The API server gives each new group a status without a phase.
+            let Some(status) = pipeline
+                .data
+                .get("status")
+                .filter(|it| it["phase"].is_string())
+            else {
                 continue;
             };
             let found = trouble(status);
