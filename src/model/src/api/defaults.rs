@@ -26,7 +26,7 @@ const MEMORY: u64 = 512 * MIB;
 /// The smallest default volume, in bytes. Google's Hyperdisk provisions no less.
 const VOLUME_MIN: u64 = 4 * GIB;
 /// The requests of a server whose spec and record name no resources.
-pub(crate) const REQUESTS: [(&str, &str); 2] = [("cpu", "50m"), ("memory", "64Mi")];
+pub const REQUESTS: [(&str, &str); 2] = [("cpu", "50m"), ("memory", "64Mi")];
 
 /// The defaults that a group was created with. The record is empty for groups that predate these defaults.
 #[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]

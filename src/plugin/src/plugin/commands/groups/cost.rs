@@ -4,7 +4,7 @@ use serde::Serialize;
 
 use super::advice::{Sizing, volume_size};
 use crate::{
-    api::{Pipeline, maintenance::growth, quantity},
+    api::{Pipeline, defaults::REQUESTS, maintenance::growth, quantity},
     plugin::cluster::{capacity::Usage, protection},
 };
 
@@ -32,7 +32,9 @@ impl Reservation {
         let resources = data.resources.as_ref();
         let limit = resources.and_then(|it| quantity::memory(it.limits.as_ref()));
         let request = resources.and_then(|it| quantity::memory(it.requests.as_ref()));
-        let request = request.or(limit).unwrap_or(0);
+        let implied =
+            || growth::bytes(Some(&REQUESTS[1].1.to_owned())).filter(|_| resources.is_none());
+        let request = request.or(limit).or_else(implied).unwrap_or(0);
         let memory = match limit.zip(grown.and_then(|it| growth::bytes(it.memory.as_ref()))) {
             // The request keeps its share of a limit that has grown.
             Some((from, to)) if to > from => {
@@ -159,6 +161,11 @@ mod tests {
         ] {
             assert_eq!(cost(&data, &status), expected, "{status}");
         }
+    }
+
+    #[test]
+    fn a_group_without_resources_reserves_what_the_operator_requests_for_it() {
+        assert_eq!(cost(&json!({}), &json!({}))[0], Some(3 * 64));
     }
 
     #[test]
