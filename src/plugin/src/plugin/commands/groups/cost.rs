@@ -32,8 +32,9 @@ impl Reservation {
         let resources = data.resources.as_ref();
         let limit = resources.and_then(|it| quantity::memory(it.limits.as_ref()));
         let request = resources.and_then(|it| quantity::memory(it.requests.as_ref()));
-        let implied =
-            || growth::bytes(Some(&REQUESTS[1].1.to_owned())).filter(|_| resources.is_none());
+        // A group that has yet to start gets its resources from the defaults.
+        let is_implied = resources.is_none() && status.is_some_and(|it| it.image.is_some());
+        let implied = || growth::bytes(Some(&REQUESTS[1].1.to_owned())).filter(|_| is_implied);
         let request = request.or(limit).or_else(implied).unwrap_or(0);
         let memory = match limit.zip(grown.and_then(|it| growth::bytes(it.memory.as_ref()))) {
             // The request keeps its share of a limit that has grown.
@@ -165,7 +166,8 @@ mod tests {
 
     #[test]
     fn a_group_without_resources_reserves_what_the_operator_requests_for_it() {
-        assert_eq!(cost(&json!({}), &json!({}))[0], Some(3 * 64));
+        let running = json!({ "image": "redis:7.2" });
+        assert_eq!(cost(&json!({}), &running)[0], Some(3 * 64));
     }
 
     #[test]
